@@ -15,6 +15,8 @@ pub(super) struct Candidate {
     pub(super) end: (LeaderEpoch, Offset),
     /// True if this is the log that was last in the ISR or ELR, or what is left of it.
     pub(super) was_in_sync: bool,
+    /// True if the log has an epoch, and stands in for no other.
+    pub(super) is_whole: bool,
 }
 
 /// Returns the logs of the replicas in service, in the order of replicas. None until all have reported: one that
@@ -36,13 +38,15 @@ pub(super) fn candidates(
         // wrong disk. Even a lone replica would then assign acknowledged offsets again.
         let is_same_log = is_in_place && !end.is_stand_in;
         let was_in_sync = partition.last_known_elr.contains(&node) && is_same_log;
-        candidates.push(Candidate { node, end: (end.last_epoch, end.log_end), was_in_sync });
+        let is_whole = is_same_log && end.last_epoch != LeaderEpoch::NONE;
+        let end = (end.last_epoch, end.log_end);
+        candidates.push(Candidate { node, end, was_in_sync, is_whole });
     }
     Some(candidates)
 }
 
 /// Returns the registered replicas that are not among `candidates`. They may come back with their logs.
-pub(super) fn away<'a>(
+fn away<'a>(
     image: &'a Image,
     partition: &'a Partition,
     candidates: &'a [Candidate],
@@ -51,6 +55,23 @@ pub(super) fn away<'a>(
     replicas.filter(|node| {
         image.broker(*node).is_some() && !candidates.iter().any(|it| it.node == *node)
     })
+}
+
+/// True if no replica that is `away` or has lost its log can change the choice of the longest log.
+///
+/// Those that were last in sync are always awaited. If their logs are blank, all others are. So they are if another
+/// log has a later epoch than theirs: that may be a dead branch, and only the last leader's epoch would show it.
+pub(super) fn are_enough(image: &Image, partition: &Partition, candidates: &[Candidate]) -> bool {
+    let members = candidates.iter().filter(|it| it.was_in_sync);
+    let Some(members_epoch) = members.map(|it| it.end.0).max() else { return false };
+    let mut away = away(image, partition, candidates);
+    if members_epoch == LeaderEpoch::NONE {
+        return away.next().is_none();
+    }
+    if candidates.iter().any(|it| it.end.0 > members_epoch) {
+        return away.next().is_none() && candidates.iter().all(|it| it.is_whole);
+    }
+    !away.any(|node| partition.last_known_elr.contains(&node))
 }
 
 /// Among equals the first in the order of replicas.

@@ -1,7 +1,7 @@
 //! Leaders for lost partitions: no replica is known to have all committed records, so the logs are compared
 //! (rule `eligible`).
 
-use crate::machine::candidates::{away, candidates, longest};
+use crate::machine::candidates::{are_enough, candidates, longest};
 use crate::machine::directories::{DirectoryLoads, lacks_directory, usable};
 use crate::machine::draft::Draft;
 use crate::machine::fencing::current;
@@ -10,7 +10,7 @@ use crate::machine::{
     Decision, LogEnd, LogEnds, Note, Reply, ReportedLogEnd, Situation, first_leaders, replicas,
 };
 use ottla_metadata::{Cause, Image, Partition, Topic, election};
-use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionId};
+use ottla_types::{BrokerEpoch, ErrorCode, NodeId, PartitionId};
 
 /// Takes in reports about lost partitions. The last one that a partition waits for brings its
 /// recovery.
@@ -70,10 +70,9 @@ pub(super) fn settle_reported(situation: &Situation<'_>, draft: &mut Draft) {
     }
 }
 
-/// Elects the longest log, once every member of the last ISR and ELR is back. An unregistered member was given up
-/// by an administrator. One of them must have its log: otherwise the records may be on a disk that is only not
-/// mounted, and an administrator decides. If they all come without an epoch, their logs or first segments are
-/// gone: then the replicas that are away have the records, and are awaited too.
+/// Elects the longest log, once enough replicas are back. An unregistered one was given up by an administrator.
+/// A member of the last ISR or ELR must have its log: otherwise the records may be on a disk that is only not
+/// mounted, and an administrator decides.
 fn recover(
     situation: &Situation<'_>,
     draft: &mut Draft,
@@ -86,11 +85,7 @@ fn recover(
     let elected = if image.awaits_first_leader(topic.id, index) {
         first_leaders::elect(situation, topic, partition, &candidates)
     } else {
-        let members = || candidates.iter().filter(|it| it.was_in_sync);
-        let has_members_log = members().any(|it| it.end.0 != LeaderEpoch::NONE);
-        let is_awaited = |node| !has_members_log || partition.last_known_elr.contains(&node);
-        let is_due =
-            members().next().is_some() && !away(image, partition, &candidates).any(is_awaited);
+        let is_due = are_enough(image, partition, &candidates);
         // Where such an election finds an active replica, it is held without reports.
         let is_allowed = Settings::of(situation, topic).unclean_leader_election()
             && !candidates.iter().any(|it| election::is_active_replica(image, partition, it.node));

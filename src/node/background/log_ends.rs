@@ -62,7 +62,7 @@ impl LogEndReports {
             let now = self.clock.monotonic();
             if now >= *explain_at.get_or_insert(now.plus(EXPLAIN_AFTER)) {
                 explain_at = Some(now.plus(EXPLAIN_EVERY));
-                self.explain();
+                self.explain(logs.len());
             }
             // The controller keeps reports only in memory, so they are repeated while a partition
             // stays lost.
@@ -70,7 +70,7 @@ impl LogEndReports {
         }
     }
 
-    fn explain(&self) {
+    fn explain(&self, lost: usize) {
         let image = self.metadata.image();
         let lacking = lacking_logs(&image, self.node_id, &self.directories);
         if !lacking.is_empty() {
@@ -83,6 +83,13 @@ impl LogEndReports {
             );
         }
         let awaited = awaited_brokers(&image);
+        if lacking.is_empty() && awaited.is_empty() {
+            tracing::warn!(
+                "{lost} partitions have no leader, because no replica that runs is known to have all their \
+                 records: start the other replicas on their disks. If these are lost, `ottla leader-election \
+                 --election-type unclean --all-topic-partitions` goes on with the longest logs that are there"
+            );
+        }
         for (node, partitions) in awaited.iter().filter(|(node, _)| **node != self.node_id) {
             tracing::warn!(
                 "{partitions} partitions from Kafka have no leader until broker {node} runs: its logs may \

@@ -246,6 +246,26 @@ fn rule_eligible_log_on_another_disk_may_be_an_old_one_and_waits_for_an_unclean_
     }
 }
 
+/// Broker 2 led epoch 2 without the records 5 to 9. Broker 3 led epoch 3, and committed them with broker 1.
+#[test]
+fn rule_eligible_later_epoch_outside_the_last_isr_waits_for_all_logs() {
+    for (last_leaders_log, leader) in [((3, 10), 3), ((-1, 0), -1)] {
+        let mut world = World::of(3);
+        world.create(&[1, 2, 3], &[("min.insync.replicas", "1")]);
+        world.set_isr(&[1]);
+        world.liveness.live.clear();
+        (1..=3).for_each(|node| world.fence(node));
+        (1..=2).for_each(|node| world.start(node, PreviousRun::Unclean));
+        report(&mut world, 1, 1, 10);
+        report(&mut world, 2, 2, 5);
+        world.pass(Duration::from_secs(60));
+        assert_eq!(world.state(), (-1, vec![], vec![], vec![1]));
+        world.start(3, PreviousRun::Unclean);
+        report(&mut world, 3, last_leaders_log.0, last_leaders_log.1);
+        assert_eq!(world.state().0, leader);
+    }
+}
+
 #[test]
 fn rule_eligible_last_members_whose_folders_are_gone_elect_nobody() {
     let mut world = all_lost();
