@@ -139,6 +139,13 @@ impl Markers {
         }
     }
 
+    /// True if the directory was set back while this process had it open.
+    pub(crate) fn is_rolled_back(&self) -> bool {
+        // A damaged marker has no stamp.
+        let marker = self.read_running().filter(|marker| marker.stamp != 0);
+        marker.zip(self.last_stamp()).is_some_and(|(marker, last)| marker.stamp < last)
+    }
+
     /// True if the machine has a place for stamps.
     pub(crate) fn can_stamp(&self) -> bool {
         self.disk.exists(Path::new(SHARED_MEMORY))

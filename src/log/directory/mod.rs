@@ -187,8 +187,13 @@ impl LogDirectory {
 
     /// Makes the next run take every snapshot from before now for an unclean one (rule `unclean`).
     pub(crate) fn stamp_blocking(&self) -> std::io::Result<()> {
-        let _marker_stays = self.broker_epoch.lock();
-        self.markers().stamp()
+        let (markers, mut broker_epoch) = (self.markers(), self.broker_epoch.lock());
+        if markers.is_rolled_back() {
+            // Not even a clean stop may vouch for these logs.
+            *broker_epoch = BrokerEpoch::NONE;
+            self.shared.go_offline("it was set back to a snapshot while the broker ran");
+        }
+        markers.stamp()
     }
 
     pub(crate) fn markers(&self) -> Markers {

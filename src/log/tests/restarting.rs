@@ -178,6 +178,7 @@ fn rule_unclean_a_kill_counts_as_unclean_unless_a_stamp_vouches_for_the_marker()
             let file = world.disk.open(marker, ottla_storage::OpenMode::Write).unwrap();
             file.write_at(&[std::io::IoSlice::new(&snapshot)], 0).unwrap();
             directory.stamp_blocking().unwrap_err();
+            assert!(directory.is_offline());
         }),
     ];
     for (what, change) in cases {
