@@ -69,6 +69,13 @@ fn broker_runs_without_a_missing_log_dir_until_it_returns() {
     settle_and_check(&mut cluster, load, TOPIC, PARTITIONS);
 }
 
+fn refuses_to_go_to_kafka(cluster: &Cluster, log: &str) {
+    let mut command = crate::harness::ottla_command();
+    command.args(["storage", "to-kafka", "--dry-run", "--config"]).arg(&cluster.node(1).config);
+    let said = String::from_utf8(command.output().unwrap().stderr).unwrap();
+    assert!(said.contains(&format!("lacks the folder of {log}")), "{said}");
+}
+
 /// A mount point without its disk is an empty directory.
 #[test]
 fn lone_replicas_of_an_unmounted_disk_wait_for_it_or_for_an_unclean_election() {
@@ -104,9 +111,11 @@ fn lone_replicas_of_an_unmounted_disk_wait_for_it_or_for_an_unclean_election() {
     cluster.terminate(1);
     let (name, before) = (format!("{TOPIC}-{}", lost[0]), warnings(&cluster));
     fs::rename(second.join(&name), &disk).unwrap();
+    refuses_to_go_to_kafka(&cluster, &name);
     cluster.spawn(1);
     eventually("the broker's warning", || (warnings(&cluster) > before).then_some(()));
     cluster.terminate(1);
+    refuses_to_go_to_kafka(&cluster, &name);
     fs::rename(&disk, cluster.node(1).directories[0].join(&name)).unwrap();
     let before = warnings(&cluster);
     cluster.spawn(1);

@@ -33,6 +33,11 @@ pub enum ToKafkaError {
         "{log} lies in two directories of node {node}, and Kafka refuses that: remove the older"
     )]
     TwoLogs { node: NodeId, log: TopicPartition },
+    #[error(
+        "node {node} lacks the folder of {log}, for which it was last in sync. Put that back. Or start Ottla \
+         until the replica is in sync again, if need be with `ottla leader-election --election-type unclean`"
+    )]
+    LogMissing { node: NodeId, log: TopicPartition },
     #[error("node {0} has written no report: run this with --write-report on every node first")]
     NotPrepared(NodeId),
     #[error("the report that node {0} wrote last is not among those given: add it with --report")]

@@ -28,6 +28,12 @@ impl Replica<'_> {
     fn position(&self) -> (LeaderEpoch, Offset) {
         self.log.map_or((LeaderEpoch::NONE, Offset::ZERO), |log| (log.last_epoch, log.end))
     }
+
+    /// True if its last records were never committed: `other` has led later, and had none of their epoch.
+    fn is_overruled_by(&self, other: &Replica<'_>) -> bool {
+        let epoch = self.position().0;
+        other.log.is_some_and(|it| it.last_epoch < epoch && epoch < it.latest_epoch)
+    }
 }
 
 /// The directories and logs of all reports.
@@ -126,7 +132,7 @@ pub(super) fn choose_leaders(
 }
 
 /// Returns the replicas that have all committed records or, if none is known to, that had them last.
-fn trusted(partition: &Partition) -> Vec<NodeId> {
+pub(super) fn trusted(partition: &Partition) -> Vec<NodeId> {
     let in_sync = [partition.isr.as_slice(), partition.elr.as_slice()].concat();
     let sets = [&in_sync, &partition.last_known_elr, &partition.replicas];
     sets.into_iter().find(|nodes| !nodes.is_empty()).cloned().unwrap_or_default()
@@ -140,6 +146,8 @@ fn best<'a>(trusted: &[NodeId], replicas: &[Replica<'a>]) -> Vec<Replica<'a>> {
     if !best.is_empty() && best.iter().all(|replica| !replica.is_intact) {
         best = replicas.to_vec();
     }
+    let all = best.clone();
+    best.retain(|replica| !all.iter().any(|other| replica.is_overruled_by(other)));
     let rank = |replica: &Replica<'_>| (replica.position(), replica.is_intact);
     let greatest = best.iter().map(rank).max();
     best.retain(|replica| Some(rank(replica)) == greatest);

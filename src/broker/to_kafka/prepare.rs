@@ -10,6 +10,7 @@ use bytes::Bytes;
 use crate::start::directories::open_one;
 use crate::to_kafka::agreement::check_topics;
 use crate::to_kafka::error::ToKafkaError;
+use crate::to_kafka::leaders::trusted;
 use crate::to_kafka::progress::{self, Progress, REPORT};
 use crate::to_kafka::report::{Report, ReportedDirectory, ReportedMetadata};
 use crate::to_kafka::sleepers;
@@ -19,11 +20,11 @@ use ottla_controller::stopped::StoppedMetadata;
 use ottla_kraft::{self as kraft, METADATA_FOLDER};
 use ottla_log::to_kafka::{Barrier, Staging};
 use ottla_log::{LogDirectory, MetaProperties, Mirrored, StorageError, settle_moves};
-use ottla_metadata::Mirrors;
+use ottla_metadata::Image;
 use ottla_node::seams::Seams;
 use ottla_storage::{DirLock, Disk, OpenMode};
 use ottla_takeover::{self as takeover, Owner, Stage};
-use ottla_types::{LeaderEpoch, Offset};
+use ottla_types::{LeaderEpoch, NodeId, Offset, TopicPartition};
 
 /// A directory as the configuration names it, and what is open of Ottla's there.
 type Opened = (PathBuf, Arc<LogDirectory>);
@@ -170,7 +171,7 @@ async fn open_and_stage(
         cluster_id,
         written_ms: seams.clock.wall().0,
         metadata: metadata.map_err(|reason| ToKafkaError::BadReport { node, reason })?,
-        directories: stage(config, opened, &image.mirrors)?,
+        directories: stage(config, opened, &image)?,
         controller_listener: config.listeners.controller.clone(),
         controller: address.map(|it| MemberNode { node_id: node, host: it.host, port: it.port }),
         has_dynamic_quorum: !config.bootstrap_servers.is_empty(),
@@ -188,7 +189,7 @@ async fn open_and_stage(
 fn stage(
     config: &BrokerConfig,
     opened: &[Opened],
-    mirrors: &Mirrors,
+    image: &Image,
 ) -> Result<Vec<ReportedDirectory>, ToKafkaError> {
     let all: Vec<_> = opened.iter().map(|(_, directory)| Arc::clone(directory)).collect();
     settle_moves(&all)?;
@@ -199,10 +200,13 @@ fn stage(
             return Err(ToKafkaError::TwoLogs { node: config.node_id, log });
         }
         // Kafka gets the state of this cluster's producers, and none of a source's (rule `promotion`).
-        if let Some(end) = mirrors.mirrored_end(log.topic_id(), log.topic_partition().partition) {
+        if let Some(end) =
+            image.mirrors.mirrored_end(log.topic_id(), log.topic_partition().partition)
+        {
             log.set_mirrored_blocking(Mirrored::Below(end))?;
         }
     }
+    check_logs_are_there(config.node_id, &all, &names, image)?;
     let mut reported = Vec::new();
     for (named, directory) in opened {
         reported.push(ReportedDirectory {
@@ -213,6 +217,26 @@ fn stage(
         });
     }
     Ok(reported)
+}
+
+/// Kafka would lead from what stands in for a missing log, and cut the other replicas (rule `eligible`).
+fn check_logs_are_there(
+    node: NodeId,
+    directories: &[Arc<LogDirectory>],
+    found: &BTreeSet<TopicPartition>,
+    image: &Image,
+) -> Result<(), ToKafkaError> {
+    let logs = directories.iter().flat_map(|directory| directory.logs());
+    let stand_ins = logs.filter(|log| log.is_stand_in());
+    let stand_ins = stand_ins.map(|log| (log.topic_partition().clone(), log.topic_id()));
+    let missing = directories.iter().flat_map(|directory| directory.missing_logs());
+    for (log, topic_id) in missing.filter(|(name, _)| !found.contains(name)).chain(stand_ins) {
+        let partition = image.topic_by_id(topic_id).and_then(|it| it.partition(log.partition));
+        if partition.is_some_and(|it| trusted(it).contains(&node)) {
+            return Err(ToKafkaError::LogMissing { node, log });
+        }
+    }
+    Ok(())
 }
 
 /// Returns where Kafka's old metadata log ends. One that cannot be read wins no election.

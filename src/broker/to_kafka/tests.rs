@@ -345,6 +345,16 @@ fn only_the_greatest_logs_of_those_in_sync_may_lead_in_kafka() {
 }
 
 #[test]
+fn records_of_a_dead_branch_lose_to_a_later_leader_that_wrote_nothing() {
+    let image = image(&[1], &[]);
+    let mut reports = [(1, (2, 10)), (2, (3, 6)), (3, (2, 4))]
+        .map(|(node, log)| report(node, &image, log, false));
+    reports[0].directories[0].logs[0].latest_epoch = LeaderEpoch(5);
+    let image = kafkas_view(&reports, &Options::default()).image;
+    assert_eq!(image.partition(&TopicPartition::new("orders", 0)).unwrap().elr, nodes(&[1]));
+}
+
+#[test]
 fn snapshot_has_the_greatest_metadata_whatever_the_order_of_the_reports() {
     let mut newer = image(&[1, 2, 3], &[]);
     let (node_id, broker_epoch, next_producer_id) = (NodeId(1), BrokerEpoch(1), ProducerId(7_000));
