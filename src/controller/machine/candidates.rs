@@ -46,7 +46,7 @@ pub(super) fn candidates(
 }
 
 /// Returns the registered replicas that are not among `candidates`. They may come back with their logs.
-fn away<'a>(
+pub(super) fn away<'a>(
     image: &'a Image,
     partition: &'a Partition,
     candidates: &'a [Candidate],
