@@ -36,9 +36,9 @@ pub const BUGS: &[Bug] = &[
         breaks: "a partition that lost everybody is recovered from whoever is back, without the rest \
                  of its last members (rule `unclean`)",
         edits: &[(
-            "src/controller/machine/recovery.rs",
-            "|| partition.last_known_elr.contains(&node)",
-            "|| (!PLANTED && partition.last_known_elr.contains(&node))",
+            "src/controller/machine/candidates.rs",
+            "!away.any(|node| partition.last_known_elr.contains(&node))",
+            "PLANTED || !away.any(|node| partition.last_known_elr.contains(&node))",
         )],
     },
     Bug {
