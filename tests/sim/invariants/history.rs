@@ -449,14 +449,16 @@ impl History {
         let replicas = || self.replicas.iter().filter(|(node, _)| is_member(node));
         let ends = || replicas().map(|(_, replica)| replica.ends);
         let known = ends().map(|ends| ends.end).min().unwrap_or_default().min(self.committed);
+        let longest = ends().map(|ends| ends.end).max().unwrap_or_default();
+        // A leader that hands over truncates what it has not committed. Nobody can get that any more.
+        self.waiting = self.waiting.map(|(since, end)| (since, end.min(longest)));
         match self.waiting.filter(|(_, end)| known < *end) {
             Some((since, end)) if now - since > PROMPT => {
                 Err(format!("{}: not all have up to {end} what one has since {since:?}", self.name))
             }
             Some(_) => Ok(()),
             None => {
-                let end = ends().map(|ends| ends.end).max().unwrap_or_default();
-                self.waiting = (known < end).then_some((now, end));
+                self.waiting = (known < longest).then_some((now, longest));
                 Ok(())
             }
         }

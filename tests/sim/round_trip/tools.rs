@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use futures::FutureExt;
-use ottla_broker::to_kafka;
+use ottla_broker::to_kafka::{self, ToKafkaError};
 use ottla_config::BrokerConfig;
 use ottla_node::seams::Seams;
 use ottla_takeover as takeover;
@@ -113,9 +113,11 @@ impl Tools {
     fn look(&self, machine: &Arc<Machine>) -> Result<Found, Failure> {
         let (disk, (config, _)) = (machine.disk(), self.node(machine)?);
         let files = Files::of_kafka(&disk)?;
+        let refusal = to_kafka::refuse_half_way(&config, &disk).err();
         Ok(Found {
             kafka_starts: kafka::logs::would_start(&files),
-            is_barred: to_kafka::refuse_half_way(&config, &disk).is_err(),
+            is_barred: refusal.is_some(),
+            is_only_prepared: matches!(refusal, Some(ToKafkaError::Prepared(_))),
             files,
         })
     }
@@ -151,11 +153,14 @@ impl Tools {
             self.crash_at_every_call(name, machine, tool)?;
         }
         let mut half_way = Vec::new();
+        let at_first = machines.iter().map(|it| self.look(it)).collect::<Result<Vec<_>, _>>()?;
         for _ in 0..self.random.below(CRASHES + 1) {
             let at = usize::try_from(self.random.below(machines.len() as u64))?;
             let calls = self.count_calls(machines, tool).map_err(failed)?[at];
             let (machine, call) = (&machines[at], self.draw_call(calls));
-            let (power, before) = (self.draw_power(machine), self.look(machine)?);
+            let (power, mut before) = (self.draw_power(machine), self.look(machine)?);
+            // A run that was killed may not have synced its barrier. If that is lost, nothing has begun.
+            before.is_barred &= at_first[at].is_barred || !before.is_only_prepared;
             let what = format_args!("{name}: {power:?} at call {call} of {calls}");
             machine.trace.note(&machine.name, what);
             self.crash(machines, machine, (call, power), tool);
@@ -230,6 +235,8 @@ struct Found {
     kafka_starts: bool,
     /// True if Ottla refuses it because it is on its way to Kafka.
     is_barred: bool,
+    /// True if its own files are still all in place.
+    is_only_prepared: bool,
 }
 
 /// Kafka's files after a crash, if they have changed and a broker would start on them.
