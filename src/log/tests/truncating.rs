@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::world::*;
 use crate::{AppendOrigin, ReadError};
-use ottla_record::{BatchBuilder, EndTransactionMarker};
+use ottla_record::{Batch, BatchBuilder, EndTransactionMarker};
 use ottla_storage::{Disk, OpenMode};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
@@ -42,6 +42,40 @@ fn rule_divergence_a_full_truncation_moves_the_high_watermark_too() {
     log.append_as_follower(next, LeaderEpoch(3)).unwrap();
     let log = world.kill().open().log(&orders()).unwrap();
     assert_eq!(offsets(&read_all(&log, 1)), [100, 101]);
+}
+
+#[test]
+fn records_that_were_set_aside_outlast_the_truncation_and_a_power_failure() {
+    for offset in [0, 3, 40, 87] {
+        let world = World::new();
+        let (_directory, log) = one_log(&world);
+        log.set_config(small_segments());
+        for _ in 0..30 {
+            log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
+        }
+        assert!(log.segment_count() > 2);
+        // As after a truncation that has failed.
+        log.set_aside_from_blocking(Offset(offset)).unwrap();
+        log.set_aside_from_blocking(Offset(offset)).unwrap();
+        log.truncate_to_blocking(Offset(offset)).unwrap();
+        log.append_as_leader(batch(20), LeaderEpoch(9), AppendOrigin::Client).unwrap();
+
+        let world = world.crash(offset.cast_unsigned());
+        let _directory = world.open();
+        let mut names: Vec<_> =
+            world.disk.list(log.path()).unwrap().into_iter().map(|file| file.name).collect();
+        names.retain(|name| name.ends_with(".damaged"));
+        names.sort();
+        let mut kept = Vec::new();
+        for name in names {
+            let mut bytes = world.disk.read(&log.path().join(name)).unwrap().into();
+            while let Ok(batch) = Batch::split_from(&mut bytes) {
+                batch.verify_crc().unwrap();
+                kept.push(batch.header.base_offset.0);
+            }
+        }
+        assert_eq!(kept, (offset / 3 * 3..90).step_by(3).collect::<Vec<_>>());
+    }
 }
 
 /// Producers are read from the log again, and a bit in it has flipped: a batch of records claims to

@@ -272,10 +272,12 @@ impl Partition {
         let (Cut::To(offset) | Cut::FullyAndStartAt(offset)) = cut;
         let high_watermark = self.log().high_watermark();
         if offset < high_watermark {
-            // After an unclean election, or a takeover that went on without this broker.
+            // After an unclean election, a leader's start on an old disk, or a takeover without this broker.
+            self.log().set_aside_from(offset).await?;
             tracing::warn!(
                 partition = %self.topic_partition,
-                "the leader lacks the committed records from {offset} up to {high_watermark}: they are lost"
+                "the leader lacks the committed records from {offset} up to {high_watermark}: they are lost \
+                 to consumers. `ottla dump-log` reads them from the files that were set aside"
             );
         }
         match cut {

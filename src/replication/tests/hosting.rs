@@ -162,6 +162,28 @@ async fn unclean_leader_keeps_the_later_segments_if_all_replicas_lack_the_first(
 }
 
 #[tokio::test]
+async fn committed_records_that_a_new_leader_lacks_are_set_aside() {
+    let mut cluster = Cluster::start(2, settings(1)).await;
+    cluster.create("orders", &[1, 2]);
+    cluster.until_leading(1).await;
+    cluster.produce(1, 3, -1).await.unwrap();
+    cluster.kill(2).await;
+    cluster.change(Some(1), &[1]);
+    let kept = cluster.log_on(1).size_bytes();
+    cluster.produce(1, 3, -1).await.unwrap();
+    let (log, disk) = (cluster.log_on(1), cluster.machine(1).disk.clone());
+    let written = disk.read(&log.path().join("00000000000000000000.log")).unwrap();
+    cluster.recover(2);
+    cluster.run(2).await;
+    eventually("the truncation", || log.log_end_offset() == Offset(3)).await;
+    let mut files = disk.list(log.path()).unwrap();
+    files.retain(|file| file.name.ends_with(".damaged"));
+    assert_eq!(files.len(), 1, "{files:?}");
+    let aside = disk.read(&log.path().join(&files[0].name)).unwrap();
+    assert_eq!(aside, written[usize::try_from(kept).unwrap()..]);
+}
+
+#[tokio::test]
 async fn a_failed_disk_takes_its_replicas_offline() {
     let cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 1, -1).await.unwrap();

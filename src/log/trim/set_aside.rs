@@ -1,0 +1,87 @@
+//! Keeps the committed records that a truncation is about to remove. Their leader lacks them, so this may be the
+//! last copy.
+
+use std::io::{self, IoSlice};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::error::StorageError;
+use crate::partition_log::Log;
+use crate::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX, ReadMode, Segment, file_name};
+use crate::shared::warn_of_damaged;
+use ottla_storage::{Disk, OpenMode, offload};
+use ottla_types::{LeaderEpoch, Offset};
+
+const COPIED_AT_A_TIME: u64 = 1 << 20;
+
+impl Log {
+    /// Keeps the batches from `offset` on in files that are no part of the log. The log stays as it is.
+    ///
+    /// # Errors
+    /// The disk fails, or has no room for the part of one segment. The call can be repeated.
+    pub async fn set_aside_from(self: &Arc<Self>, offset: Offset) -> Result<(), StorageError> {
+        let log = Arc::clone(self);
+        offload(&*self.shared.offload, move || log.set_aside_from_blocking(offset)).await?
+    }
+
+    /// As [`Log::set_aside_from`], on the caller's thread.
+    pub(crate) fn set_aside_from_blocking(&self, offset: Offset) -> Result<(), StorageError> {
+        let _trimming = self.trimming.lock();
+        self.check_open()?;
+        let disk = &*self.shared.disk;
+        // Epoch and end tell this log from any other, so a second try finds the files of the first.
+        let epoch = self.latest_epoch().unwrap_or(LeaderEpoch::NONE);
+        let ending = format!("{epoch}-{}{DAMAGED_SUFFIX}", self.log_end_offset());
+        let segments = self.segments.load_full();
+        for segment in segments.iter().filter(|it| it.next_offset() > offset && it.size_bytes() > 0)
+        {
+            let (position, base_offset) = first_batch_from(segment, offset);
+            let aside = self.path.join(format!("{}.{ending}", file_name(base_offset)));
+            if disk.exists(&aside) {
+                continue;
+            }
+            segment.sync()?;
+            // A truncation changes the segment that has `offset`, and only removes the later ones.
+            let is_removed = segment.base_offset() > offset;
+            if !is_removed || disk.hard_link(segment.path(), &aside).is_err() {
+                copy(disk, segment, position, &aside).map_err(StorageError::io("write", &aside))?;
+            }
+            warn_of_damaged(&aside);
+        }
+        self.sync_directory()
+    }
+}
+
+/// Returns the position and the offset of the batch that has `offset`. In doubt it is the segment's first.
+fn first_batch_from(segment: &Segment, offset: Offset) -> (u64, Offset) {
+    let whole = (0, segment.base_offset());
+    if offset <= segment.base_offset() {
+        return whole;
+    }
+    let found = segment.headers_from(offset, ReadMode::Blocking).next().and_then(Result::ok);
+    found.map_or(whole, |located| (located.position, located.header.base_offset))
+}
+
+fn copy(disk: &dyn Disk, segment: &Segment, from: u64, to: &Path) -> io::Result<()> {
+    // The next start removes what a crash leaves under this name.
+    let mut unfinished = to.as_os_str().to_owned();
+    unfinished.push(DELETED_SUFFIX);
+    let unfinished = PathBuf::from(unfinished);
+    let write = || {
+        let (source, copy) =
+            (disk.open(segment.path(), OpenMode::Read)?, disk.open(&unfinished, OpenMode::Create)?);
+        let (mut position, end) = (from, segment.size_bytes());
+        while position < end {
+            let length = (end - position).min(COPIED_AT_A_TIME);
+            let wanted = usize::try_from(length).map_err(io::Error::other)?;
+            copy.write_at(
+                &[IoSlice::new(&source.read_vec_at(wanted, position)?)],
+                position - from,
+            )?;
+            position += length;
+        }
+        copy.sync_data()?;
+        disk.rename(&unfinished, to)
+    };
+    write().inspect_err(|_| _ = disk.remove_file(&unfinished))
+}
