@@ -15,8 +15,8 @@ pub(super) struct Candidate {
     pub(super) end: (LeaderEpoch, Offset),
     /// True if this is the log that was last in the ISR or ELR, or what is left of it.
     pub(super) was_in_sync: bool,
-    /// True if the log has an epoch, and stands in for no other.
-    pub(super) is_whole: bool,
+    /// True if the log is where the replica's was, and stands in for no other.
+    is_same_log: bool,
 }
 
 /// Returns the logs of the replicas in service, in the order of replicas. None until all have reported: one that
@@ -38,9 +38,8 @@ pub(super) fn candidates(
         // wrong disk. Even a lone replica would then assign acknowledged offsets again.
         let is_same_log = is_in_place && !end.is_stand_in;
         let was_in_sync = partition.last_known_elr.contains(&node) && is_same_log;
-        let is_whole = is_same_log && end.last_epoch != LeaderEpoch::NONE;
         let end = (end.last_epoch, end.log_end);
-        candidates.push(Candidate { node, end, was_in_sync, is_whole });
+        candidates.push(Candidate { node, end, was_in_sync, is_same_log });
     }
     Some(candidates)
 }
@@ -63,13 +62,16 @@ pub(super) fn away<'a>(
 /// log has a later epoch than theirs: that may be a dead branch, and only the last leader's epoch would show it.
 pub(super) fn are_enough(image: &Image, partition: &Partition, candidates: &[Candidate]) -> bool {
     let members = candidates.iter().filter(|it| it.was_in_sync);
-    let Some(members_epoch) = members.map(|it| it.end.0).max() else { return false };
+    let Some((members_epoch, members_end)) = members.map(|it| it.end).max() else { return false };
     let mut away = away(image, partition, candidates);
     if members_epoch == LeaderEpoch::NONE {
         return away.next().is_none();
     }
     if candidates.iter().any(|it| it.end.0 > members_epoch) {
-        return away.next().is_none() && candidates.iter().all(|it| it.is_whole);
+        // A follower of an empty partition has no epoch either, and has lost nothing.
+        let is_blank = |it: &Candidate| it.end.0 == LeaderEpoch::NONE && it.end.1 < members_end;
+        return away.next().is_none()
+            && candidates.iter().all(|it| it.is_same_log && !is_blank(it));
     }
     !away.any(|node| partition.last_known_elr.contains(&node))
 }

@@ -62,7 +62,7 @@ impl LogEndReports {
             let now = self.clock.monotonic();
             if now >= *explain_at.get_or_insert(now.plus(EXPLAIN_AFTER)) {
                 explain_at = Some(now.plus(EXPLAIN_EVERY));
-                self.explain(logs.len());
+                self.explain(&logs);
             }
             // The controller keeps reports only in memory, so they are repeated while a partition
             // stays lost.
@@ -70,7 +70,7 @@ impl LogEndReports {
         }
     }
 
-    fn explain(&self, lost: usize) {
+    fn explain(&self, lost: &[LogEnd]) {
         let image = self.metadata.image();
         let lacking = lacking_logs(&image, self.node_id, &self.directories);
         if !lacking.is_empty() {
@@ -84,10 +84,12 @@ impl LogEndReports {
         }
         let awaited = awaited_brokers(&image);
         if lacking.is_empty() && awaited.is_empty() {
+            let names: Vec<_> = lost.iter().filter_map(|log| name_of(&image, log)).collect();
             tracing::warn!(
-                "{lost} partitions have no leader, because no replica that runs is known to have all their \
-                 records: start the other replicas on their disks. If these are lost, `ottla leader-election \
-                 --election-type unclean --all-topic-partitions` goes on with the longest logs that are there"
+                "there is no leader for {}, because no replica that runs is known to have all records: start \
+                 the other replicas on their disks. If these are lost, `ottla leader-election \
+                 --election-type unclean --all-topic-partitions` goes on with the longest logs that are there",
+                first_of(&names, MOST_NAMED)
             );
         }
         for (node, partitions) in awaited.iter().filter(|(node, _)| **node != self.node_id) {
@@ -115,15 +117,17 @@ impl LogEndReports {
 /// Names the partitions that have no leader because `node` was last in sync, and lacks the logs that it had.
 pub fn lacking_logs(image: &Image, node: NodeId, directories: &[Arc<LogDirectory>]) -> Vec<String> {
     let lacking = awaited(image, node, directories).into_iter().filter_map(|log| {
-        let topic = image.topic_by_id(log.topic_id)?;
-        let partition = topic.partition(log.partition)?;
+        let partition = image.topic_by_id(log.topic_id)?.partition(log.partition)?;
         let is_missing = log.last_epoch == LeaderEpoch::NONE
             || log.log_end < Offset::ZERO
             || partition.directory_of(node) != Some(log.directory);
-        (is_missing && partition.last_known_elr.contains(&node))
-            .then(|| format!("{}-{}", topic.name, log.partition))
+        name_of(image, &log).filter(|_| is_missing && partition.last_known_elr.contains(&node))
     });
     lacking.collect()
+}
+
+fn name_of(image: &Image, log: &LogEnd) -> Option<String> {
+    Some(format!("{}-{}", image.topic_by_id(log.topic_id)?.name, log.partition))
 }
 
 fn awaited(image: &Image, node: NodeId, directories: &[Arc<LogDirectory>]) -> Vec<LogEnd> {

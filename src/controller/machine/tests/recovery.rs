@@ -266,6 +266,21 @@ fn rule_eligible_later_epoch_outside_the_last_isr_waits_for_all_logs() {
     }
 }
 
+/// Only those that have led an empty partition know an epoch.
+#[test]
+fn rule_eligible_empty_partition_gets_a_leader_whoever_has_led_it() {
+    let mut world = World::of(3);
+    world.create(&[1, 2, 3], &[("min.insync.replicas", "1")]);
+    world.set_isr(&[1]);
+    world.liveness.live.clear();
+    (1..=3).for_each(|node| world.fence(node));
+    (1..=3).for_each(|node| world.start(node, PreviousRun::Unclean));
+    for (node, epoch) in [(1, 0), (2, 1), (3, -1)] {
+        report(&mut world, node, epoch, 0);
+    }
+    assert_eq!(world.state().0, 2);
+}
+
 #[test]
 fn rule_eligible_last_members_whose_folders_are_gone_elect_nobody() {
     let mut world = all_lost();
