@@ -186,8 +186,13 @@ fn forced_promotion_aborts_an_open_transaction_while_the_source_is_gone() {
     produce(&old, "orders", "a\n").unwrap();
     let shop = transactional(&old);
     begin(&shop, "open");
+    let reset =
+        "consumer-groups --group billing --topic orders --reset-offsets --to-offset 1 --execute";
+    expect(&old, reset, 0, &[]);
     expect(&new, &format!("mirror start --from {} --topic *", old.bootstrap()), 0, &[]);
     expect(&new, "mirror status --wait --timeout 60", 0, &[]);
+    // The offset cannot belong to a transaction that is not being committed.
+    await_status(&new, 0, &["billing copied 1 no"]);
     old.kill(1);
     await_status(&new, 2, &["Problems:", &old.bootstrap()]);
     expect(&new, "mirror promote --timeout 0", 3, &["Missing:", "Nothing was promoted"]);

@@ -165,6 +165,10 @@ impl MirrorDriver {
             let topics = mirrored.values().map(|(topic_id, _)| *topic_id).collect();
             Held::new(latest.clone(), topics, &coming)
         });
+        // Where the source does not tell, the markers are awaited.
+        if let Ok(partitions) = source.without_commit(&held.blocked_by_transactions()).await {
+            held.note_without_commit(&partitions);
+        }
         let ends = source.ends(&held.awaited(&coming)).await?;
         let status =
             if coming.is_empty() { MirrorStatus::default() } else { self.status().await? };

@@ -9,12 +9,18 @@ use crate::driver::source_view::{Ends, Listing, topics_from};
 use crate::driver::topics::Matching;
 use ottla_client::groups::positions::Positions;
 use ottla_client::mirrors::{MirrorStatus, PartitionStatus, Phase};
+use ottla_client::transactions::ListedTransaction;
 use ottla_metadata::{Image, Mirror};
 use ottla_types::text::first_of;
-use ottla_types::{Offset, TopicId, TopicPartition};
+use ottla_types::{Offset, ProducerId, TopicId, TopicPartition};
 
 /// The most partitions that are named. Each group's status repeats them.
 const MOST_NAMED: usize = 3;
+
+/// Most transactions end between two looks. The source is asked only about those that last longer.
+const LOOKS_BEFORE_ASKING: u32 = 2;
+
+const OPEN: &str = "a transaction is open";
 
 /// Positions by group id.
 pub(super) type Offsets = BTreeMap<String, Positions>;
@@ -26,8 +32,18 @@ pub(super) struct Held {
     pub offsets: Offsets,
     /// The topics here that the offsets are about.
     topics: BTreeSet<TopicId>,
-    /// Where each partition that is not here yet ended after the reading. None until the source has told.
-    awaited: BTreeMap<TopicPartition, Option<Offset>>,
+    /// The partitions that are not here yet.
+    awaited: BTreeMap<TopicPartition, Awaited>,
+}
+
+#[derive(Debug, Default)]
+struct Awaited {
+    /// Where the partition ended after the reading. None until the source has told.
+    goal: Option<Offset>,
+    /// The looks that have found all records here, and a transaction open.
+    looks_while_open: u32,
+    /// True if the markers of all commits before the reading lie below `goal`.
+    has_all_markers: bool,
 }
 
 /// The source's partitions whose records are to come here, also those that this cluster does not have yet.
@@ -62,7 +78,7 @@ impl Held {
         topics: BTreeSet<TopicId>,
         coming: &BTreeSet<TopicPartition>,
     ) -> Held {
-        let awaited = coming.iter().map(|name| (name.clone(), None)).collect();
+        let awaited = coming.iter().map(|name| (name.clone(), Awaited::default())).collect();
         Held { offsets, topics, awaited }
     }
 
@@ -77,6 +93,21 @@ impl Held {
         self.awaited.keys().cloned().collect()
     }
 
+    /// Returns the partitions in which only a long transaction is awaited.
+    pub fn blocked_by_transactions(&self) -> BTreeSet<TopicPartition> {
+        let blocked = self.awaited.iter();
+        let blocked = blocked.filter(|(_, it)| it.looks_while_open >= LOOKS_BEFORE_ASKING);
+        blocked.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Notes that no commit is under way in `partitions`. Their next ends then include the marker of each
+    /// transaction that the offsets belong to.
+    pub fn note_without_commit(&mut self, partitions: &BTreeSet<TopicPartition>) {
+        for (_, awaited) in self.awaited.iter_mut().filter(|(name, _)| partitions.contains(name)) {
+            *awaited = Awaited { has_all_markers: true, ..Awaited::default() };
+        }
+    }
+
     /// Takes the ends that the source has told since the reading, and the status here. Says what the offsets
     /// still wait for, if for anything.
     pub fn waits_for(
@@ -86,17 +117,18 @@ impl Held {
         status: &MirrorStatus,
     ) -> Option<String> {
         let mut reasons = Vec::new();
-        self.awaited.retain(|name, goal| {
+        self.awaited.retain(|name, awaited| {
             let end = ends.get(name).map(|it| it.end);
             // A log that the source has truncated may never get as far again.
-            *goal = goal.iter().copied().chain(end).min();
+            awaited.goal = awaited.goal.into_iter().chain(end).min();
             // The markers of a forced promotion raise the ends here, and are not the source's.
             let topic = status.topics.get(&name.topic).filter(|it| {
                 it.source_cluster_id == source
                     && matches!(it.phase, Phase::Mirroring | Phase::Sealing)
             });
             let here = topic.and_then(|it| it.partitions.get(&name.partition));
-            let lack = lack(*goal, here);
+            let lack = lack(awaited, here);
+            awaited.looks_while_open += u32::from(lack == Some(OPEN));
             reasons.extend(lack.map(|lack| format!("{name} ({lack})")));
             lack.is_some()
         });
@@ -105,13 +137,22 @@ impl Held {
     }
 }
 
-/// Says why a partition has not reached `goal`.
+/// True if the coordinators, which have `listed` their transactions, are committing none of these `producers`.
+/// A producer that they do not list may be hidden by an ACL, or its coordinator may be moving.
+pub(super) fn is_none_committing(producers: &[ProducerId], listed: &[ListedTransaction]) -> bool {
+    producers.iter().all(|id| {
+        let mut its = listed.iter().filter(|it| it.producer_id == *id).peekable();
+        its.peek().is_some() && its.all(|it| it.state != "PrepareCommit")
+    })
+}
+
+/// Says why a partition has not reached its goal.
 ///
 /// A source shows a transaction's offsets once their own marker is written. Its other markers may take any time,
-/// and a forced promotion would abort it here. So only a marker shows that an open transaction is not theirs.
-/// Transactions that begin from `goal` on are newer than the offsets, and hold nothing back.
-fn lack(goal: Option<Offset>, here: Option<&PartitionStatus>) -> Option<&'static str> {
-    let Some(goal) = goal else { return Some("no leader at the source") };
+/// and a forced promotion would abort it here. So only a marker, or its coordinator, shows that an open transaction
+/// is not theirs. Transactions that begin from the goal on are newer than the offsets, and hold nothing back.
+fn lack(awaited: &Awaited, here: Option<&PartitionStatus>) -> Option<&'static str> {
+    let Some(goal) = awaited.goal else { return Some("no leader at the source") };
     if goal == Offset::ZERO {
         return None;
     }
@@ -120,7 +161,7 @@ fn lack(goal: Option<Offset>, here: Option<&PartitionStatus>) -> Option<&'static
         None if here.is_halted => Some("halted"),
         None => Some("not compared with the source yet"),
         Some(limit) if limit < goal => Some("behind"),
-        Some(_) if here.last_stable < goal => Some("a transaction is open"),
+        Some(_) if here.last_stable < goal && !awaited.has_all_markers => Some(OPEN),
         Some(_) => None,
     }
 }
@@ -130,7 +171,7 @@ mod tests {
     use super::*;
     use crate::driver::readiness::tests::compared_up_to;
     use ottla_client::mirrors::TopicStatus;
-    use ottla_types::PartitionId;
+    use ottla_types::{NodeId, PartitionId};
 
     /// The source's end, and the last stable offset and high watermark here.
     type Look = (Option<i64>, i64, i64);
@@ -185,6 +226,35 @@ mod tests {
         let mut looks: Vec<Look> = vec![(Some(10), 4, 10); 1000];
         looks.push((Some(11), 11, 11));
         assert_eq!(waits(&looks, |_| {}).iter().position(String::is_empty), Some(1000));
+    }
+
+    #[test]
+    fn undecided_transaction_holds_nothing_back_once_the_next_end_is_here() {
+        let name = TopicPartition::new("out", 0);
+        let mut held = Held::new(Offsets::new(), BTreeSet::new(), &[name.clone()].into());
+        let waits = |held: &mut Held, end, here| {
+            let ends = Ends { last_stable: Offset(4), end: Offset(end) };
+            held.waits_for("old", &[(name.clone(), ends)].into(), &status(4, here)).is_some()
+        };
+        assert!(waits(&mut held, 10, 10) && held.blocked_by_transactions().is_empty());
+        assert!(waits(&mut held, 10, 10));
+        held.note_without_commit(&held.blocked_by_transactions());
+        // A marker may have been written since the first end.
+        assert!(waits(&mut held, 11, 10));
+        assert!(!waits(&mut held, 12, 11));
+    }
+
+    #[test]
+    fn only_a_coordinator_shows_that_a_producer_is_not_committing() {
+        let listed = [(1, "Ongoing"), (2, "PrepareCommit"), (3, "Ongoing"), (3, "PrepareCommit")];
+        let listed = listed.map(|(id, state)| ListedTransaction {
+            id: String::new(),
+            coordinator: NodeId(1),
+            producer_id: ProducerId(id),
+            state: state.to_owned(),
+        });
+        let is_none = |id| is_none_committing(&[ProducerId(1), ProducerId(id)], &listed);
+        assert_eq!([1, 2, 3, 4].map(is_none), [true, false, false, false]);
     }
 
     #[test]

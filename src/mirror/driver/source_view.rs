@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::driver::held::is_none_committing;
 use crate::driver::settings::{SourceSetting, SourceSettings};
 use crate::source::{check_cluster_id, explain};
 use ottla_client::configs::ResourceType;
@@ -16,7 +17,7 @@ use ottla_protocol::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult,
 };
 use ottla_protocol::messages::metadata::{MetadataRequest, MetadataResponseTopic};
-use ottla_types::{Offset, TopicId, TopicName, TopicPartition};
+use ottla_types::{Offset, ProducerId, TopicId, TopicName, TopicPartition};
 
 /// The longest wait for one answer. The link may be slow, and full of records.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -144,6 +145,33 @@ impl SourceView {
     /// The groups of every kind.
     pub async fn groups(&self) -> Result<Vec<AnyGroup>, String> {
         within("its groups", self.cluster.list_all_groups()).await
+    }
+
+    /// Returns those of `partitions` in which no transaction is being committed.
+    pub async fn without_commit(
+        &self,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> Result<BTreeSet<TopicPartition>, String> {
+        if partitions.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let described = self.cluster.describe_producers(partitions, None);
+        let mut transactional: BTreeMap<TopicPartition, Vec<ProducerId>> = BTreeMap::new();
+        for (name, producers) in within("its producers", described).await? {
+            let Ok(mut producers) = producers else { continue };
+            // Also those with a marker: it may not be replicated yet.
+            producers.retain(|it| it.current_txn_start_offset >= 0 || it.coordinator_epoch >= 0);
+            transactional
+                .insert(name, producers.iter().map(|it| ProducerId(it.producer_id)).collect());
+        }
+        let ids = Vec::from_iter(BTreeSet::from_iter(transactional.values().flatten().copied()));
+        if ids.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let listed = self.cluster.list_transactions(&ids, None, None);
+        let listed = within("its transactions", listed).await?;
+        transactional.retain(|_, ids| !ids.is_empty() && is_none_committing(ids, &listed));
+        Ok(transactional.into_keys().collect())
     }
 
     /// The ends of those `partitions` that have a leader. A fetch would not do: after an election it tells a
