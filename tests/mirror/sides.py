@@ -15,7 +15,7 @@ from waiting import eventually
 ONE, THREE = ("broker,controller",), ("broker,controller",) * 3
 PASSWORD, STORE_PASSWORD = "a-secret-of-the-mover", "a-secret-of-the-store"
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required"
-# What docs/moving-in.md asks for.
+# What docs/moving-in.md asks for, without Describe on transactional ids: a mirror works without that.
 RIGHTS = [("topic", "Read"), ("topic", "DescribeConfigs"), ("group", "Describe"), ("cluster", "Describe"), ("cluster", "DescribeConfigs")]
 
 

@@ -169,6 +169,7 @@ async fn committed_records_that_a_new_leader_lacks_are_set_aside() {
     cluster.produce(1, 3, -1).await.unwrap();
     cluster.kill(2).await;
     cluster.change(Some(1), &[1]);
+    cluster.publish();
     let kept = cluster.log_on(1).size_bytes();
     cluster.produce(1, 3, -1).await.unwrap();
     let (log, disk) = (cluster.log_on(1), cluster.machine(1).disk.clone());
