@@ -9,16 +9,15 @@ use crate::driver::source_view::{Ends, Listing, topics_from};
 use crate::driver::topics::Matching;
 use ottla_client::groups::positions::Positions;
 use ottla_client::mirrors::{MirrorStatus, PartitionStatus, Phase};
-use ottla_client::transactions::ListedTransaction;
 use ottla_metadata::{Image, Mirror};
 use ottla_types::text::first_of;
-use ottla_types::{Offset, ProducerId, TopicId, TopicPartition};
+use ottla_types::{Offset, TopicId, TopicPartition};
 
 /// The most partitions that are named. Each group's status repeats them.
 const MOST_NAMED: usize = 3;
 
 /// Most transactions end between two looks. The source is asked only about those that last longer.
-const LOOKS_BEFORE_ASKING: u32 = 2;
+const LOOKS_BEFORE_REQUEST: u32 = 2;
 
 const OPEN: &str = "a transaction is open";
 
@@ -96,7 +95,7 @@ impl Held {
     /// Returns the partitions in which only a long transaction is awaited.
     pub fn blocked_by_transactions(&self) -> BTreeSet<TopicPartition> {
         let blocked = self.awaited.iter();
-        let blocked = blocked.filter(|(_, it)| it.looks_while_open >= LOOKS_BEFORE_ASKING);
+        let blocked = blocked.filter(|(_, it)| it.looks_while_open >= LOOKS_BEFORE_REQUEST);
         blocked.map(|(name, _)| name.clone()).collect()
     }
 
@@ -137,15 +136,6 @@ impl Held {
     }
 }
 
-/// True if the coordinators, which have `listed` their transactions, are committing none of these `producers`.
-/// A producer that they do not list may be hidden by an ACL, or its coordinator may be moving.
-pub(super) fn is_none_committing(producers: &[ProducerId], listed: &[ListedTransaction]) -> bool {
-    producers.iter().all(|id| {
-        let mut its = listed.iter().filter(|it| it.producer_id == *id).peekable();
-        its.peek().is_some() && its.all(|it| it.state != "PrepareCommit")
-    })
-}
-
 /// Says why a partition has not reached its goal.
 ///
 /// A source shows a transaction's offsets once their own marker is written. Its other markers may take any time,
@@ -171,7 +161,7 @@ mod tests {
     use super::*;
     use crate::driver::readiness::tests::compared_up_to;
     use ottla_client::mirrors::TopicStatus;
-    use ottla_types::{NodeId, PartitionId};
+    use ottla_types::PartitionId;
 
     /// The source's end, and the last stable offset and high watermark here.
     type Look = (Option<i64>, i64, i64);
@@ -242,19 +232,6 @@ mod tests {
         // A marker may have been written since the first end.
         assert!(waits(&mut held, 11, 10));
         assert!(!waits(&mut held, 12, 11));
-    }
-
-    #[test]
-    fn only_a_coordinator_shows_that_a_producer_is_not_committing() {
-        let listed = [(1, "Ongoing"), (2, "PrepareCommit"), (3, "Ongoing"), (3, "PrepareCommit")];
-        let listed = listed.map(|(id, state)| ListedTransaction {
-            id: String::new(),
-            coordinator: NodeId(1),
-            producer_id: ProducerId(id),
-            state: state.to_owned(),
-        });
-        let is_none = |id| is_none_committing(&[ProducerId(1), ProducerId(id)], &listed);
-        assert_eq!([1, 2, 3, 4].map(is_none), [true, false, false, false]);
     }
 
     #[test]

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::driver::held::is_none_committing;
 use crate::driver::settings::{SourceSetting, SourceSettings};
 use crate::source::{check_cluster_id, explain};
 use ottla_client::configs::ResourceType;
 use ottla_client::groups::listing::AnyGroup;
 use ottla_client::log_offsets::LogPoint;
+use ottla_client::transactions::ListedTransaction;
 use ottla_client::{ClientFailure, Cluster};
 use ottla_metadata::{Image, MirroredTopic, Topic, topic_name};
 use ottla_net::client::ClientError;
@@ -224,4 +224,32 @@ fn settings_in(result: &DescribeConfigsResult) -> Result<SourceSettings, ClientF
         Some((config.name.to_string(), setting))
     });
     Ok(settings.collect())
+}
+
+/// True if the coordinators, which have `listed` their transactions, are committing none of these `producers`.
+/// A producer that they do not list may be hidden by an ACL, or its coordinator may be moving.
+fn is_none_committing(producers: &[ProducerId], listed: &[ListedTransaction]) -> bool {
+    producers.iter().all(|id| {
+        let mut its = listed.iter().filter(|it| it.producer_id == *id).peekable();
+        its.peek().is_some() && its.all(|it| it.state != "PrepareCommit")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ottla_types::NodeId;
+
+    #[test]
+    fn only_a_coordinator_shows_that_a_producer_is_not_committing() {
+        let listed = [(1, "Ongoing"), (2, "PrepareCommit"), (3, "Ongoing"), (3, "PrepareCommit")];
+        let listed = listed.map(|(id, state)| ListedTransaction {
+            id: String::new(),
+            coordinator: NodeId(1),
+            producer_id: ProducerId(id),
+            state: state.to_owned(),
+        });
+        let is_none = |id| is_none_committing(&[ProducerId(1), ProducerId(id)], &listed);
+        assert_eq!([1, 2, 3, 4].map(is_none), [true, false, false, false]);
+    }
 }
