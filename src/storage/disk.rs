@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::fmt::Debug;
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -126,15 +127,7 @@ pub trait Disk: Send + Sync + Debug {
         if self.exists(to) {
             self.remove_file(to)?;
         }
-        let copy = self.open(to, OpenMode::Create)?;
-        let mut position = 0;
-        while position < size_bytes {
-            let length = (size_bytes - position).min(COPIED_AT_A_TIME);
-            let wanted = usize::try_from(length).map_err(io::Error::other)?;
-            copy.write_at(&[IoSlice::new(&source.read_vec_at(wanted, position)?)], position)?;
-            position += length;
-        }
-        copy.sync_data()
+        source.copy_to(0..size_bytes, &*self.open(to, OpenMode::Create)?)
     }
 
     /// Reads a whole file.
@@ -230,6 +223,19 @@ pub trait DiskFile: Send + Sync + Debug {
     /// Asks the system to drop the file's synced pages from its cache, so that the next reads come
     /// from the device. Only advice.
     fn forget_cached(&self) {}
+
+    /// Writes these bytes to the start of `copy`, and syncs that.
+    fn copy_to(&self, bytes: Range<u64>, copy: &dyn DiskFile) -> io::Result<()> {
+        let mut position = bytes.start;
+        while position < bytes.end {
+            let length = (bytes.end - position).min(COPIED_AT_A_TIME);
+            let wanted = usize::try_from(length).map_err(io::Error::other)?;
+            let piece = self.read_vec_at(wanted, position)?;
+            copy.write_at(&[IoSlice::new(&piece)], position - bytes.start)?;
+            position += length;
+        }
+        copy.sync_data()
+    }
 
     /// Fills the buffer from a position; `UnexpectedEof` if the file ends before.
     fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {

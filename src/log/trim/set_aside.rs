@@ -1,7 +1,7 @@
 //! Keeps the committed records that a truncation is about to remove. Their leader lacks them, so this may be the
 //! last copy.
 
-use std::io::{self, IoSlice};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -11,8 +11,6 @@ use crate::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX, ReadMode, Segment, file_nam
 use crate::shared::warn_of_damaged;
 use ottla_storage::{Disk, OpenMode, offload};
 use ottla_types::{LeaderEpoch, Offset};
-
-const COPIED_AT_A_TIME: u64 = 1 << 20;
 
 impl Log {
     /// Keeps the batches from `offset` on in files that are no part of the log. The log stays as it is.
@@ -68,19 +66,8 @@ fn copy(disk: &dyn Disk, segment: &Segment, from: u64, to: &Path) -> io::Result<
     unfinished.push(DELETED_SUFFIX);
     let unfinished = PathBuf::from(unfinished);
     let write = || {
-        let (source, copy) =
-            (disk.open(segment.path(), OpenMode::Read)?, disk.open(&unfinished, OpenMode::Create)?);
-        let (mut position, end) = (from, segment.size_bytes());
-        while position < end {
-            let length = (end - position).min(COPIED_AT_A_TIME);
-            let wanted = usize::try_from(length).map_err(io::Error::other)?;
-            copy.write_at(
-                &[IoSlice::new(&source.read_vec_at(wanted, position)?)],
-                position - from,
-            )?;
-            position += length;
-        }
-        copy.sync_data()?;
+        let source = disk.open(segment.path(), OpenMode::Read)?;
+        source.copy_to(from..segment.size_bytes(), &*disk.open(&unfinished, OpenMode::Create)?)?;
         disk.rename(&unfinished, to)
     };
     write().inspect_err(|_| _ = disk.remove_file(&unfinished))
