@@ -121,7 +121,7 @@ pub fn lacking_logs(image: &Image, node: NodeId, directories: &[Arc<LogDirectory
         let is_missing = log.last_epoch == LeaderEpoch::NONE
             || log.log_end < Offset::ZERO
             || partition.directory_of(node) != Some(log.directory);
-        name_of(image, &log).filter(|_| is_missing && partition.last_known_elr.contains(&node))
+        (is_missing && partition.last_known_elr.contains(&node)).then(|| name_of(image, &log))?
     });
     lacking.collect()
 }
