@@ -59,10 +59,19 @@ struct State {
     proposed: BTreeSet<(NodeId, Proposal)>,
 }
 
+impl State {
+    fn last_heartbeat(&self, node_id: NodeId) -> Option<Monotonic> {
+        let (_, table) = self.sessions.as_ref()?;
+        table.last_heard(node_id).map(|(_, at)| at)
+    }
+}
+
 /// A request to the decision loop, on a broker's behalf or because time has passed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Proposal {
     Fence,
+    /// The fencing of a broker that its witnesses have disowned.
+    GiveUp,
     Unfence,
     Shutdown,
     Tick,
@@ -219,7 +228,8 @@ impl ControllerLeadership {
             let mut state = self.state.lock();
             let (_, table) = state.sessions.as_mut().ok_or(ErrorCode::NotController)?;
             table.heartbeat(self.clock.monotonic(), request.node_id, heard);
-            state.proposed.contains(&(request.node_id, Proposal::Fence))
+            let is_proposed = |it| state.proposed.contains(&(request.node_id, it));
+            is_proposed(Proposal::Fence) || is_proposed(Proposal::GiveUp)
         };
         self.act_on(request, broker);
         let leads = || image.partitions().any(|(.., p)| p.leader == Some(request.node_id));
@@ -293,9 +303,18 @@ impl ControllerLeadership {
 
     /// Returns the time of that broker's last heartbeat in this term.
     pub fn last_heartbeat(&self, node_id: NodeId) -> Option<Monotonic> {
-        let state = self.state.lock();
-        let (_, table) = state.sessions.as_ref()?;
-        table.last_heard(node_id).map(|(_, at)| at)
+        self.state.lock().last_heartbeat(node_id)
+    }
+
+    /// Answers that broker's heartbeats as if it were fenced, until the result is dropped. Returns none
+    /// if it has sent one after `silent_at`.
+    pub(crate) fn give_up(&self, node_id: NodeId, silent_at: Monotonic) -> Option<GivingUp<'_>> {
+        let mut state = self.state.lock();
+        if state.last_heartbeat(node_id).is_some_and(|at| at > silent_at) {
+            return None;
+        }
+        state.proposed.insert((node_id, Proposal::GiveUp));
+        Some(GivingUp { leadership: self, node_id })
     }
 
     /// Returns the time for which a broker may serve after the last heartbeat that was answered.
@@ -324,6 +343,18 @@ impl ControllerLeadership {
             let _ = reply.await;
             leadership.state.lock().proposed.remove(&(node_id, proposal));
         });
+    }
+}
+
+/// See [`ControllerLeadership::give_up`].
+pub(crate) struct GivingUp<'a> {
+    leadership: &'a ControllerLeadership,
+    node_id: NodeId,
+}
+
+impl Drop for GivingUp<'_> {
+    fn drop(&mut self) {
+        self.leadership.state.lock().proposed.remove(&(self.node_id, Proposal::GiveUp));
     }
 }
 

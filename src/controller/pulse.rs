@@ -14,7 +14,7 @@ use crate::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
 use crate::raft::types::{MemberNode, address};
 use crate::witnesses::Witnesses;
 use ottla_net::transport::HostPort;
-use ottla_types::{Clock, Monotonic, NodeId};
+use ottla_types::{Clock, IncarnationId, Monotonic, NodeId};
 
 /// Interval between two looks for silent nodes.
 pub const LOOK: Duration = Duration::from_millis(25);
@@ -66,6 +66,10 @@ struct State {
     vouched: BTreeMap<NodeId, Monotonic>,
     /// Time until which this node may rely on any of these answers.
     until: Monotonic,
+    /// Each witness's process, and the time after which it knows all promises that the witness has made.
+    processes: BTreeMap<NodeId, (IncarnationId, Monotonic)>,
+    /// Send time of the last heartbeat whose answer was that this broker is in service.
+    in_service_at: Monotonic,
     /// True once there were enough witnesses. From then on this process depends on them, because the
     /// controller counts on it.
     depends: bool,
@@ -146,6 +150,12 @@ impl Pulse {
         !state.depends || self.clock.monotonic() <= state.until
     }
 
+    /// Takes in the controller's answer to a heartbeat of the time `sent`: this broker is not fenced.
+    pub fn note_in_service(&self, sent: Monotonic) {
+        let mut state = self.state.lock();
+        state.in_service_at = sent.max(state.in_service_at);
+    }
+
     /// True if this broker answers nobody once its witnesses have given it up.
     #[cfg(test)]
     pub fn depends_on_witnesses(&self) -> bool {
@@ -199,6 +209,18 @@ impl State {
         };
         (self.witnesses.polled(now).collect(), named)
     }
+
+    /// True if the answers of that process count. A witness that restarts forgets that it has promised
+    /// not to vouch, and its metadata may lack the fencing. The controller fences nobody on such a
+    /// promise once it has answered a later heartbeat. No promise concerns a broker that depends on none.
+    fn counts(&mut self, now: Monotonic, node: NodeId, process: IncarnationId) -> bool {
+        let met = (process, if self.depends { now } else { Monotonic::default() });
+        let known = self.processes.entry(node).or_insert(met);
+        if known.0 != process {
+            *known = met;
+        }
+        known.1 <= self.in_service_at
+    }
 }
 
 fn client(peers: &Arc<PeerClientOptions>, address: HostPort) -> Arc<PeerClient> {
@@ -219,11 +241,11 @@ impl VouchCall {
         let (sent, reliance) =
             (self.clock.monotonic(), Duration::from_millis(request.for_ms.into()));
         let is_free = request.witnesses.is_empty();
-        let mut response = self.client.call(&PeerRequest::Vouch(request), PATIENCE).await;
+        let mut response = self.client.call_whom(&PeerRequest::Vouch(request), PATIENCE).await;
         if matches!(response, Err(PeerError::TooOld { .. })) {
-            response = self.client.call(&PeerRequest::Ping, PATIENCE).await;
+            response = self.client.call_whom(&PeerRequest::Ping, PATIENCE).await;
         }
-        let Ok(response) = response else { return };
+        let Ok((witness, response)) = response else { return };
         let now = self.clock.monotonic();
         self.peers.round_trips.note(self.node, sent, now);
         let mut state = self.state.lock();
@@ -231,9 +253,10 @@ impl VouchCall {
         if is_free && matches!(response, PeerResponse::Vouched(_)) {
             state.notified.insert(self.node);
         }
+        let counts = state.counts(now, self.node, witness.process);
         // A voter of release 0.1.0 vouches for this node by answering at all: it promises nobody to
         // stop doing so.
-        if matches!(response, PeerResponse::Vouched(true) | PeerResponse::Pong) {
+        if counts && matches!(response, PeerResponse::Vouched(true) | PeerResponse::Pong) {
             let last = state.vouched.entry(self.node).or_insert(sent);
             *last = sent.max(*last);
             state.until = sent.plus(reliance).max(state.until);

@@ -250,12 +250,11 @@ impl Controller {
         let wait = ends.since(self.clock.monotonic());
         // Clocks differ a little.
         tokio::time::sleep(wait + wait / 16 + Duration::from_millis(5)).await;
-        let is_heard = {
-            let vouching = self.vouching.lock();
-            vouching.known(node_id).is_none_or(|now| now.heard != known.heard)
-                || self.leadership.last_heartbeat(node_id).is_some_and(|at| at > began)
-        };
-        if !is_heard {
+        let is_heard =
+            self.vouching.lock().known(node_id).is_none_or(|now| now.heard != known.heard);
+        // A broker takes an answered heartbeat as proof that it is not fenced on earlier promises.
+        let giving_up = (!is_heard).then(|| self.leadership.give_up(node_id, began)).flatten();
+        if let Some(giving_up) = giving_up {
             if !self.is_active() {
                 return;
             }
@@ -273,6 +272,7 @@ impl Controller {
             if self.submit_here(fence, None, None, session).await.is_err() {
                 return;
             }
+            drop(giving_up);
             self.until_back(node_id, session).await;
         }
         self.own_again(&known.last_request.witnesses, request).await;

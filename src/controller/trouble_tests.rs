@@ -12,7 +12,7 @@ use crate::machine::{Command, Reply, TopicRef};
 use crate::peer::message::{Origin, PeerRequest, PeerResponse, Submission};
 use crate::test_support::{Cluster, create_topic};
 use ottla_metadata::Image;
-use ottla_types::testing::eventually;
+use ottla_types::testing::{eventually, until};
 use ottla_types::{DirectoryId, NodeId};
 
 fn is_fenced(id: i32) -> impl Fn(&Image) -> bool {
@@ -173,6 +173,54 @@ async fn a_broker_that_others_still_hear_keeps_its_session() {
     assert!(broker.pulse.is_vouched_for());
     cluster.switch.heal();
     drop((broker, controller));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restarted_witness_counts_only_after_an_answered_heartbeat() {
+    let mut cluster = Cluster::new(3);
+    cluster.liveness = patient();
+    cluster.start_all().await;
+    let broker_epoch = cluster.bring_up(1).await;
+    let broker = cluster.controller(1);
+    eventually("witnesses", || broker.pulse.depends_on_witnesses()).await;
+    for witness in [2, 3] {
+        cluster.kill(witness).await;
+    }
+    eventually("their answers to expire", || !broker.pulse.is_vouched_for()).await;
+    let restarted = broker.clock.monotonic();
+    for witness in [2, 3] {
+        cluster.start(witness).await;
+    }
+    let has_answered = |id| broker.pulse.answered(NodeId(id)).is_some_and(|at| at > restarted);
+    eventually("both to answer", || has_answered(2) && has_answered(3)).await;
+    assert!(!broker.pulse.is_vouched_for(), "they may have promised not to vouch");
+
+    let in_service = async || {
+        let is_heard = cluster.heartbeat(1, broker_epoch).await;
+        (is_heard && broker.pulse.is_vouched_for()).then_some(())
+    };
+    until("their answers to count", in_service).await;
+    drop(broker);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn broker_is_either_given_up_or_told_that_it_is_in_service() {
+    let mut cluster = Cluster::new(1);
+    cluster.liveness = patient();
+    cluster.start_all().await;
+    let controller = cluster.controller(1);
+    let before = controller.clock.monotonic();
+    let broker_epoch = cluster.bring_up(1).await;
+    assert!(controller.leadership.give_up(NodeId(1), before).is_none(), "it was heard since");
+
+    let giving_up = controller.leadership.give_up(NodeId(1), controller.clock.monotonic());
+    assert!(giving_up.is_some());
+    assert!(!cluster.heartbeat(1, broker_epoch).await);
+    drop(giving_up);
+    assert!(cluster.heartbeat(1, broker_epoch).await);
+    drop(controller);
     cluster.stop().await;
 }
 

@@ -90,8 +90,18 @@ impl PeerClient {
         request: &PeerRequest,
         patience: Duration,
     ) -> Result<PeerResponse, PeerError> {
+        self.call_whom(request, patience).await.map(|(_, response)| response)
+    }
+
+    /// Does the same as [`Self::call`], and also returns who has answered.
+    pub(crate) async fn call_whom(
+        &self,
+        request: &PeerRequest,
+        patience: Duration,
+    ) -> Result<(Identity, PeerResponse), PeerError> {
         let connection = self.connection();
-        tokio::time::timeout(patience, connection.call(request))
+        let call = async { Ok((connection.who().await?, connection.call(request).await?)) };
+        tokio::time::timeout(patience, call)
             .await
             .unwrap_or_else(|_| Err(PeerError::TimedOut { target: self.target.to_string() }))
     }
