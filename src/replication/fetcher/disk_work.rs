@@ -5,16 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
 
 use super::Peers;
 use super::request::PartitionFetch;
 use crate::follower::Cut;
-use crate::partition::{Followed, FollowedRecords, Partition};
+use crate::partition::{FirstRecords, Followed, FollowedRecords, Partition};
 use ottla_storage::{offload, offload_bulk};
-use ottla_types::{LeaderEpoch, Monotonic, NodeId, Offset, TopicPartition};
+use ottla_types::{Monotonic, NodeId, Offset, TopicPartition};
 
 /// Replicas that catch up fetch nothing while so many responses wait to be appended.
 const CATCH_UP_APPENDS: usize = 2;
@@ -128,15 +127,10 @@ impl DiskWork {
     }
 
     /// See [`Partition::begin_with`].
-    pub(super) fn begin_with(
-        &mut self,
-        partition: &Arc<Partition>,
-        records: Bytes,
-        epoch: LeaderEpoch,
-    ) {
+    pub(super) fn begin_with(&mut self, partition: &Arc<Partition>, first: FirstRecords) {
         let partition = Arc::clone(partition);
         self.hold(partition.topic_partition().clone(), async move {
-            partition.begin_with(records, epoch).await;
+            partition.begin_with(first).await;
         });
     }
 

@@ -454,9 +454,7 @@ impl Fetching {
                 let not_before = self.now().plus(pause);
                 self.disk_work.move_start(&self.peers, partition, log_start, not_before);
             }
-            Followed::BeginWith { records, leader_epoch } => {
-                self.disk_work.begin_with(partition, records, leader_epoch);
-            }
+            Followed::BeginWith(first) => self.disk_work.begin_with(partition, first),
             Followed::Cut(cut) => self.disk_work.cut(&self.peers, partition, cut),
             Followed::Restore => self.disk_work.restore(&self.peers, self.target.leader, fetch),
             // An answer with records has no such error. The next one will tell.

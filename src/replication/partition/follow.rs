@@ -24,6 +24,15 @@ pub(crate) struct FollowedRecords {
     pub(crate) records: Bytes,
 }
 
+/// A leader's records whose first batch spans the start of an empty log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct FirstRecords {
+    records: Bytes,
+    leader_epoch: LeaderEpoch,
+    /// The leader does not tell it again while the partition is idle.
+    high_watermark: Offset,
+}
+
 /// The fetcher's next step after an answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Followed {
@@ -36,7 +45,7 @@ pub(crate) enum Followed {
     /// Find out where the log begins anew, then call [`Partition::restore`].
     Restore,
     /// Begin the empty log with [`Partition::begin_with`], off the async workers.
-    BeginWith { records: Bytes, leader_epoch: LeaderEpoch },
+    BeginWith(FirstRecords),
     /// Move the log's start with [`Partition::follow_log_start`], off the async workers.
     AdvanceStart { appended: bool, log_start: Offset },
 }
@@ -208,7 +217,9 @@ impl Partition {
                     }
                 }
                 Err(AppendError::AroundStart { .. }) => {
-                    return Followed::BeginWith { records, leader_epoch: params.leader_epoch };
+                    let leader_epoch = params.leader_epoch;
+                    let first = FirstRecords { records, leader_epoch, high_watermark };
+                    return Followed::BeginWith(first);
                 }
                 Err(error) => {
                     self.cannot_append(&error);
@@ -217,17 +228,22 @@ impl Partition {
                 }
             }
         }
-        let before = self.log().high_watermark();
-        let log_end = self.log().log_end_offset();
-        let next = FollowerState::next_high_watermark(before, high_watermark, log_end);
-        if next > before {
-            self.log().set_high_watermark(next);
-            self.waiters.wake_committed(next);
-        }
+        let next = self.follow_high_watermark(high_watermark);
         if leader_log_start > self.log().log_start_offset() && leader_log_start <= next {
             return Followed::AdvanceStart { appended, log_start: leader_log_start };
         }
         Followed::Done { appended }
+    }
+
+    /// Takes over the leader's high watermark, as far as this log reaches. Returns the own one.
+    fn follow_high_watermark(&self, leaders: Offset) -> Offset {
+        let before = self.log().high_watermark();
+        let next = FollowerState::next_high_watermark(before, leaders, self.log().log_end_offset());
+        if next > before {
+            self.log().set_high_watermark(next);
+            self.waiters.wake_committed(next);
+        }
+        next
     }
 
     fn cannot_append(&self, error: &AppendError) {
@@ -235,17 +251,20 @@ impl Partition {
     }
 
     /// Begins an empty log with a batch that spans its start.
-    pub(crate) async fn begin_with(self: &Arc<Self>, records: Bytes, leader_epoch: LeaderEpoch) {
+    pub(crate) async fn begin_with(self: &Arc<Self>, first: FirstRecords) {
+        let FirstRecords { records, leader_epoch, high_watermark } = first;
         let _changing = self.changing.lock().await;
         let follows = |state: &mut FollowerState, _| state.leader_epoch() == leader_epoch;
         if self.with_follower(follows) != Some(true) {
             return;
         }
-        let begun = self.log().append_around_start(records, leader_epoch).await;
-        if let Err(error) = &begun {
-            self.cannot_append(error);
-            let now = self.node.clock.monotonic();
-            self.with_follower(|state, _| state.failed(now)).unwrap_or_default();
+        match self.log().append_around_start(records, leader_epoch).await {
+            Ok(_) => _ = self.follow_high_watermark(high_watermark),
+            Err(error) => {
+                self.cannot_append(&error);
+                let now = self.node.clock.monotonic();
+                self.with_follower(|state, _| state.failed(now)).unwrap_or_default();
+            }
         }
     }
 

@@ -51,7 +51,7 @@ use ottla_types::{
 };
 
 pub use describe::{FollowerDescription, PartitionDescription};
-pub(super) use follow::{Followed, FollowedRecords};
+pub(super) use follow::{FirstRecords, Followed, FollowedRecords};
 pub use leadership::Movements;
 use mirror::Intake;
 pub use mirror::{MirrorError, MirrorPosition, Sealing};
