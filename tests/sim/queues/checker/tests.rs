@@ -6,9 +6,10 @@
 //! - `a1 100 gets 0`: member a sends a fetch in session 1 at 100 ms, and acquires offset 0 within 10 ms.
 //!   Sessions from 5 on are on n2. `100-700` names the time of the response, too; `gets -` gets nothing
 //! - `a1 200 accepts 0`, and likewise `releases`, `rejects`, `renews`
+//! - `a1 200 retries 0`: one request releases offset 0 and acquires it again
 //! - a last word: `lost`, `hangs`, an error, or `x2` for a delivery count
 //! - `reset 300 1`, `letter 0 2` with its delivery count, `calm 300`, `short` faults, `committed`, `deleted 1`
-//! - `due 0 500`: the record has a delay until 500 ms; `backoff`: of 300 ms
+//! - `due 0 500`: the record has a delay until 500 ms; `backoff`: of 300 ms; `later`: none the first time
 //! - `clock 1 -50 200`: the least and the most by which the clock of n1 was ahead
 //! - `wake 300 0`, `cancel 300 all`, on n1, with a last word: `lost`, or `nothing` if no sleeper was changed
 
@@ -113,6 +114,12 @@ const STORIES: &[(&str, &[Anomaly])] = &[
     ("letter 0 2; backoff; a1 100 gets 0; b2 1200 gets 0 x2", &[]),
     ("letter 0 2; backoff; a1 49100 gets 0; a1 49200 releases 0; b5 49300 gets 0", &[Early]),
     ("letter 0 2; backoff; a1 49100 gets 0; a1 49200 releases 0 lost; b5 49300 gets 0", &[]),
+    ("letter 0 2; backoff later; a1 49100 gets 0; a1 49200 retries 0 x2; b5 49300 gets 0 x2", &[]),
+    (
+        "letter 0 2; backoff later; a1 49100 gets 0; a1 49200 retries 0 x2; a1 49250 releases 0; \
+         b5 49300 gets 0 x2",
+        &[Early],
+    ),
     ("letter 0 2; backoff; clock 1 -90 0; a1 100 gets 0; a1 200 releases 0; b2 410 gets 0 x2", &[]),
     ("letter 0 2; backoff; calm 0; a1 100 gets 0; b2 4200 gets 0 x2", &[]),
     ("letter 0 2; backoff; calm 0; a1 100 gets 0; b2 4500 gets 0 x2", &[Late]),
@@ -228,6 +235,7 @@ fn history(story: &str) -> History {
             ["committed"] => history.settings.read_committed = true,
             ["short"] => history.has_only_short_faults = true,
             ["backoff"] => history.settings.backoff_ms = &[300],
+            ["backoff", "later"] => history.settings.backoff_ms = &[0, 300],
             ["keyed"] => {
                 history.settings.orders_keys = true;
                 let keys = [0, 1].map(|offset| (Offset(offset), Bytes::from_static(b"k")));
@@ -295,7 +303,8 @@ fn exchange(who: &str, when: &str, verb: &str, what: &str, end: &str) -> Exchang
     if let Some(verdict) = verdict(verb) {
         request.acknowledgements.insert(record(what), verdict);
         response.acknowledged.insert(0, error.unwrap_or(ErrorCode::None));
-    } else {
+    }
+    if matches!(verb, "gets" | "retries") {
         let partitions = [0].into();
         request.fetch =
             Some(Fetch { partitions, max_records: 1, is_strict: true, ..Fetch::default() });
@@ -323,7 +332,7 @@ fn exchange(who: &str, when: &str, verb: &str, what: &str, end: &str) -> Exchang
 fn verdict(verb: &str) -> Option<Verdict> {
     match verb {
         "accepts" => Some(Verdict::Accept),
-        "releases" => Some(Verdict::Release),
+        "releases" | "retries" => Some(Verdict::Release),
         "rejects" => Some(Verdict::Reject),
         "renews" => Some(Verdict::Renew),
         _ => None,

@@ -59,6 +59,8 @@ fn is_after(trail: &Trail<'_>, failed: &Acquired<'_>, next: &Acquired<'_>) -> bo
         it.verdict == Verdict::Release
             && it.is_confirmed()
             && it.is_by_holder
+            // The acknowledgements in the fetch itself are for an earlier delivery.
+            && !std::ptr::eq(it.exchange, failed.exchange)
             && it.exchange.session == failed.exchange.session
             && it.exchange.invoked == failed.held_until
     });
