@@ -278,7 +278,8 @@ impl Controller {
         request: BrokerHeartbeatRequest,
         patience: Duration,
     ) -> Result<BrokerHeartbeatResponse, ErrorCode> {
-        match self.route(0).ok_or(ErrorCode::NotController)? {
+        let sent = self.clock.monotonic();
+        let response = match self.route(0).ok_or(ErrorCode::NotController)? {
             Route::Here => self.leadership.heartbeat(&request),
             Route::There(_) if self.contacts.leaderless() > self.leadership.session() => {
                 Err(ErrorCode::NotController)
@@ -293,7 +294,11 @@ impl Controller {
                     }
                 }
             }
+        }?;
+        if !response.fenced {
+            self.pulse.note_in_service(sent);
         }
+        Ok(response)
     }
 
     /// Leaves the quorum: stops raft and every task.
@@ -463,6 +468,7 @@ fn is_not_controller(response: &PeerResponse) -> bool {
         PeerResponse::Submit(Err(ErrorCode::NotController))
             | PeerResponse::DescribeQuorum(Err(ErrorCode::NotController))
             | PeerResponse::AgreedTime(Err(ErrorCode::NotController))
+            | PeerResponse::Registration(Err(ErrorCode::NotController))
             | PeerResponse::ChangeQuorum(Err(ControllerRefusal {
                 code: ErrorCode::NotController,
                 ..

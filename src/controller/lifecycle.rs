@@ -16,8 +16,10 @@ pub use crate::heartbeat::BrokerState;
 use crate::handle::{Controller, Submitter};
 use crate::heartbeat::{Heartbeats, Round, SessionChange, Step, decide};
 use crate::machine::{Command, ControllerRefusal, RegisterBroker, Reply};
-use crate::peer::message::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
-use ottla_log::LogDirectory;
+use crate::peer::message::{
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, PeerRequest, PeerResponse, Registration,
+};
+use ottla_log::{LastRegistration, LogDirectory, StorageError};
 use ottla_metadata::{Endpoint, Image};
 use ottla_storage::{Offload, offload};
 use ottla_types::{BrokerEpoch, Clock, ErrorCode, Monotonic, NodeId, watch};
@@ -54,6 +56,14 @@ pub trait ControllerChannel: Send + Sync + 'static {
         request: BrokerHeartbeatRequest,
         patience: Duration,
     ) -> impl Future<Output = Result<BrokerHeartbeatResponse, ErrorCode>> + Send;
+    /// Returns a broker's last registration; none as well if the controller is too old to tell.
+    fn last_registration(
+        &self,
+        _node_id: NodeId,
+        _deadline: Monotonic,
+    ) -> impl Future<Output = Result<Option<Registration>, ErrorCode>> + Send {
+        async { Ok(None) }
+    }
     /// Returns the newest image.
     fn image(&self) -> Arc<Image>;
     /// True if a witness has just vouched that this broker is alive. Without one, another broker
@@ -72,6 +82,19 @@ impl ControllerChannel for Controller {
         patience: Duration,
     ) -> Result<BrokerHeartbeatResponse, ErrorCode> {
         Controller::heartbeat(self, request, patience).await
+    }
+
+    async fn last_registration(
+        &self,
+        node_id: NodeId,
+        deadline: Monotonic,
+    ) -> Result<Option<Registration>, ErrorCode> {
+        match self.call_active(deadline, |_| PeerRequest::DescribeRegistration(node_id)).await {
+            Ok(PeerResponse::Registration(registration)) => registration,
+            Ok(_) => Err(ErrorCode::UnknownServerError),
+            Err(ErrorCode::UnsupportedVersion) => Ok(None),
+            Err(error) => Err(error),
+        }
     }
 
     fn image(&self) -> Arc<Image> {
@@ -268,7 +291,7 @@ async fn live<L: ControllerChannel>(options: LifecycleOptions, link: Arc<L>, sha
             }
         };
         tracing::info!(node = %node_id, epoch = %broker_epoch, "the broker is registered");
-        note_registration(&options, broker_epoch).await;
+        in_each_directory(&options, move |it| it.set_broker_epoch(broker_epoch)).await;
         shared.state.send_replace(BrokerState::Fenced(broker_epoch));
         match heartbeat(&options, &*link, &shared, broker_epoch).await {
             Ended::Stopped => {
@@ -285,12 +308,29 @@ async fn live<L: ControllerChannel>(options: LifecycleOptions, link: Arc<L>, sha
     }
 }
 
-async fn note_registration(options: &LifecycleOptions, broker_epoch: BrokerEpoch) {
+/// Has each directory find out whether it is an old copy, before the registration outdates the evidence.
+async fn prepare_registration(options: &LifecycleOptions, last: Option<Registration>) {
+    let incarnation = options.registration.incarnation;
+    in_each_directory(options, move |directory| {
+        let last = last.as_ref().map(|last| LastRegistration {
+            broker_epoch: last.broker_epoch,
+            incarnation: last.incarnation,
+            has_directory: last.directories.contains(&directory.directory_id()),
+        });
+        directory.prepare_registration_blocking(incarnation, last)
+    })
+    .await;
+}
+
+/// Runs `note` for each directory that works. After an error the directory is offline, or counts as
+/// unclean at the next start, which is the safe side.
+async fn in_each_directory(
+    options: &LifecycleOptions,
+    note: impl Fn(&LogDirectory) -> Result<(), StorageError> + Clone + Send + 'static,
+) {
     for directory in options.directories.iter().filter(|directory| !directory.is_offline()) {
-        let noting = Arc::clone(directory);
-        let noted = offload(&*options.offload, move || noting.set_broker_epoch(broker_epoch)).await;
-        // After an error the directory counts as unclean at the next start, which is the safe side.
-        match noted {
+        let (noting, note) = (Arc::clone(directory), note.clone());
+        match offload(&*options.offload, move || note(&noting)).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::warn!("{}: {error}", directory.path().display()),
             Err(error) => tracing::warn!("{}: {error}", directory.path().display()),
@@ -308,8 +348,13 @@ async fn register<L: ControllerChannel>(
     loop {
         let deadline = shared.clock.monotonic().plus(REGISTER_PATIENCE);
         shared.wishes.lock().register_again = false;
-        let command = Command::RegisterBroker(registration_now(options, shared));
-        let problem = match link.submit(command, deadline).await {
+        let attempt = async {
+            let last = link.last_registration(options.registration.node_id, deadline).await?;
+            prepare_registration(options, last).await;
+            let deadline = shared.clock.monotonic().plus(REGISTER_PATIENCE);
+            link.submit(Command::RegisterBroker(registration_now(options, shared)), deadline).await
+        };
+        let problem = match attempt.await {
             Ok(Reply::Registered { broker_epoch }) => return Ok(broker_epoch),
             Ok(Reply::Refused(refusal)) if is_final(refusal.code) => {
                 return Err(refused_for_good(options, &refusal));

@@ -13,14 +13,14 @@ use crate::membership;
 use crate::peer::build::TAKEOVER;
 use crate::peer::frame::{Hello, Introduction};
 use crate::peer::message::{
-    FormQuery, FormResponse, PeerRequest, PeerResponse, Submission, TakeoverState,
+    FormQuery, FormResponse, PeerRequest, PeerResponse, Registration, Submission, TakeoverState,
 };
 use crate::peer::presence::{PeerSession, Taken};
 use crate::peer::{Build, Kind, PeerService, Welcome, serve_peer};
 use crate::raft::appending::append_entries;
 use crate::raft::types::{MemberNode, Metrics};
 use ottla_net::transport::{BoxStream, HostPort};
-use ottla_types::{DirectoryId, ErrorCode};
+use ottla_types::{DirectoryId, ErrorCode, NodeId};
 
 /// The longest time for which the answer to a change of the voters waits for the timeline.
 const TIMELINE_PATIENCE: Duration = Duration::from_millis(100);
@@ -241,10 +241,23 @@ impl Controller {
             PeerRequest::AgreeOnTime { node_id, wall } => {
                 PeerResponse::AgreedTime(self.agree_on_time(node_id, wall))
             }
+            PeerRequest::DescribeRegistration(node_id) => {
+                PeerResponse::Registration(self.registration(node_id).await)
+            }
             PeerRequest::DescribeQuorum => PeerResponse::DescribeQuorum(
                 self.is_active().then(|| self.quorum()).ok_or(ErrorCode::NotController),
             ),
         }
+    }
+
+    /// Returns a broker's last registration, if this node is the active controller.
+    async fn registration(&self, node_id: NodeId) -> Result<Option<Registration>, ErrorCode> {
+        self.leadership.confirm(&self.raft).await.ok_or(ErrorCode::NotController)?;
+        Ok(self.metadata.image().broker(node_id).map(|broker| Registration {
+            broker_epoch: broker.broker_epoch,
+            incarnation: broker.incarnation,
+            directories: broker.directories.clone(),
+        }))
     }
 
     /// Returns the members that cannot be voters.

@@ -23,6 +23,7 @@
 //! - `replace`: puts one new file in the place of segments, safely across crashes
 //! - `directory`: a data directory: opening, recovery, free disk space; `shared`: the state that
 //!   its logs share; `catalog_gate`: their way into the catalog
+//! - `log_ends`: keeps the logs' ends in the machine's memory, so that a rollback is noticed
 //! - `together`: does work once that many callers request at the same time
 //! - [`inspect`]: reads files without opening their directory
 //! - `error`: the errors, by operation
@@ -37,6 +38,7 @@ mod flush;
 pub mod inspect;
 mod integrity;
 mod known;
+mod log_ends;
 mod mirrored_producers;
 mod moving;
 mod object;
@@ -66,6 +68,7 @@ pub use directory::marker::{PreviousRun, kernel_boot_id};
 pub use directory::meta_properties::{META_PROPERTIES, MetaProperties};
 pub use directory::new_cluster::{NewCluster, NewClusterError, found_new_cluster};
 pub use directory::new_log::NewLog;
+pub use directory::old_copy::LastRegistration;
 pub use directory::opening::{CATALOG, LOCK};
 pub use directory::room::Shortage;
 pub use directory::strays::{STRAY_KEPT, StrayLog};

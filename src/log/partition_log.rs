@@ -26,6 +26,7 @@ use crate::known::producers::{ProducerState, Producers};
 use crate::known::recovery_summary::RecoverySummary;
 use crate::known::transactions::Transactions;
 use crate::known::verification::{VerificationGuard, Verifications};
+use crate::log_ends::{EntryPosition, LogEnds};
 use crate::read::leases::Leases;
 use crate::segment::Segment;
 use crate::tiered::reads::RemoteReads;
@@ -106,6 +107,7 @@ pub struct DirectoryShared {
     pub(super) offline: watch::Sender<Option<String>>,
     pub(super) is_offline: AtomicBool,
     pub(crate) room: Room,
+    pub(crate) log_ends: LogEnds,
     /// Held while logs are created.
     pub(crate) making: Mutex<()>,
     /// New leader epochs waiting to be made durable.
@@ -167,6 +169,8 @@ pub struct Log {
     pub(crate) is_copied: AtomicBool,
     /// See [`Log::is_stand_in`].
     pub(crate) is_stand_in: AtomicBool,
+    /// Its entry in [`DirectoryShared::log_ends`].
+    end_entry: EntryPosition,
     pub(crate) recovery: RecoverySummary,
     pub(crate) incidents: Mutex<Incidents>,
     pub(crate) rot: Rot,
@@ -323,6 +327,7 @@ impl Log {
             is_replacing: AtomicBool::new(false),
             is_copied: AtomicBool::new(false),
             is_stand_in: AtomicBool::new(parts.is_stand_in),
+            end_entry: EntryPosition::default(),
             recovery: parts.summary,
             incidents: Mutex::new(parts.incidents),
             rot: Rot::default(),
@@ -331,6 +336,12 @@ impl Log {
         });
         log.note_change();
         log
+    }
+
+    /// Moves the log's end. The caller holds the writer.
+    pub(crate) fn set_log_end(&self, end: Offset) {
+        self.shared.log_ends.note(&self.end_entry, self.topic_id_partition(), end);
+        self.ends.log_end.store(end.0, Ordering::Release);
     }
 
     /// Has the next checkpoint look at this log. Whatever changes what a checkpoint stores calls this afterwards, so that

@@ -13,6 +13,7 @@ use crate::catalog_gate::CatalogGate;
 use crate::directory::free_space::{RESERVE, Room};
 use crate::error::StorageError;
 use crate::flush::flush_timers::FlushTimers;
+use crate::log_ends::LogEnds;
 pub(crate) use crate::partition_log::DirectoryShared;
 use crate::read::leases::Leases;
 use crate::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX};
@@ -62,6 +63,7 @@ impl DirectoryShared {
             offline: watch::Sender::new(None),
             is_offline: AtomicBool::new(false),
             room,
+            log_ends: LogEnds::default(),
             making: Mutex::new(()),
             new_epochs: Arc::default(),
             next_look_for_strays: Mutex::default(),

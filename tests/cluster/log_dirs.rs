@@ -8,7 +8,7 @@ use crate::history::{Load, settle_and_check};
 
 const TOPIC: &str = "disks";
 const PARTITIONS: i32 = 4;
-const WAITS: &str = "is log.dirs right, and the disk mounted?";
+const WAITS: &str = "is log.dirs right, and the latest disk mounted?";
 
 fn cluster_with_load() -> (Cluster, Load) {
     let cluster = Cluster::start_with_directories(3, 2, "");
@@ -76,6 +76,10 @@ fn refuses_to_go_to_kafka(cluster: &Cluster, log: &str) {
     assert!(said.contains(&format!("lacks the folder of {log}")), "{said}");
 }
 
+fn warnings(cluster: &Cluster) -> usize {
+    cluster.node(1).log_output().matches(WAITS).count()
+}
+
 /// A mount point without its disk is an empty directory.
 #[test]
 fn lone_replicas_of_an_unmounted_disk_wait_for_it_or_for_an_unclean_election() {
@@ -86,7 +90,6 @@ fn lone_replicas_of_an_unmounted_disk_wait_for_it_or_for_an_unclean_election() {
     let history = load.finish();
     let second = cluster.node(1).directories[1].clone();
     let (disk, lost) = (second.with_extension("disk"), in_second(&cluster));
-    let warnings = |cluster: &Cluster| cluster.node(1).log_output().matches(WAITS).count();
     let start_without_the_disk = |cluster: &mut Cluster| {
         cluster.terminate(1);
         let lost = in_second(cluster);
@@ -128,6 +131,38 @@ fn lone_replicas_of_an_unmounted_disk_wait_for_it_or_for_an_unclean_election() {
     cluster.ottla(&["leader-election", "--election-type", "unclean", "--all-topic-partitions"]);
     cluster.await_in_sync(TOPIC, 1);
     Load::start(&cluster, TOPIC, PARTITIONS, 2_000).await_progress(500);
+}
+
+/// The old disk is mounted again, some time after a move to a new one.
+#[test]
+fn lone_replicas_of_an_old_copy_of_a_disk_do_not_lead() {
+    let mut cluster = Cluster::start_with_directories(1, 2, "");
+    cluster.create_topic(TOPIC, PARTITIONS, 1, &[]);
+    cluster.terminate(1);
+    let second = cluster.node(1).directories[1].clone();
+    let (old, new) = (second.with_extension("old"), second.with_extension("new"));
+    let copied = std::process::Command::new("cp").arg("-a").args([&second, &old]).status();
+    assert!(copied.unwrap().success());
+    cluster.spawn(1);
+    cluster.await_in_sync(TOPIC, 1);
+    let load = Load::start(&cluster, TOPIC, PARTITIONS, 2_000);
+    load.await_progress(500);
+    let history = load.finish();
+
+    for (away, back) in [(&new, &old), (&old, &new)] {
+        cluster.terminate(1);
+        let before = warnings(&cluster);
+        fs::rename(&second, away).unwrap();
+        fs::rename(back, &second).unwrap();
+        cluster.spawn(1);
+        eventually("the broker's warning", || (warnings(&cluster) > before).then_some(()));
+        let offline = cluster.ottla(&["topics", "--describe", "--unavailable-partitions"]);
+        let waiting = offline.matches(&format!("Topic: {TOPIC}")).count();
+        assert_eq!(waiting, in_second(&cluster).len(), "{offline}");
+    }
+    cluster.ottla(&["leader-election", "--election-type", "unclean", "--all-topic-partitions"]);
+    cluster.await_in_sync(TOPIC, 1);
+    history.check(&cluster, TOPIC, PARTITIONS);
 }
 
 #[test]

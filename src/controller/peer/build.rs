@@ -48,7 +48,8 @@ pub const VERSIONS: &[Version] = &[
     Version {
         number: AGREED_TIME,
         release: None,
-        brought: "nodes agree on the time for retention; an only voter compares its log with the members'",
+        brought: "nodes agree on the time for retention; an only voter compares its log with the members'; \
+                  brokers ask for their last registration",
     },
 ];
 
@@ -66,6 +67,9 @@ pub const AGREED_TIME: u16 = 8;
 
 /// The first version in which members tell an only voter where their logs end.
 pub const COMPARED_LOGS: u16 = 8;
+
+/// The first version in which brokers ask for their last registration, to recognise old copies of their disks.
+pub const OLD_COPIES: u16 = 8;
 
 /// A node's description of its build, sent to every node that it meets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

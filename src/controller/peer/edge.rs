@@ -4,7 +4,7 @@
 use std::io;
 
 use crate::machine::Command;
-use crate::peer::build::{AGREED_TIME, COMPARED_LOGS, FIRST, MIRRORS, TAKEOVER};
+use crate::peer::build::{AGREED_TIME, COMPARED_LOGS, FIRST, MIRRORS, OLD_COPIES, TAKEOVER};
 use crate::peer::frame::{self, frame};
 use crate::peer::message::{PeerRequest, PeerResponse, Submission};
 use crate::peer::version5;
@@ -31,6 +31,7 @@ pub fn since(request: &PeerRequest) -> u16 {
         PeerRequest::DescribeTakeover | PeerRequest::FetchKafkaMetadata { .. } => TAKEOVER,
         PeerRequest::AgreeOnTime { .. } => AGREED_TIME,
         PeerRequest::DescribeLog => COMPARED_LOGS,
+        PeerRequest::DescribeRegistration(_) => OLD_COPIES,
     }
 }
 

@@ -73,10 +73,12 @@ pub enum PeerRequest {
         from: u64,
     },
     /// A node tells the active controller its time, and asks for the cluster's. Since version 8,
-    /// like the next.
+    /// like the next two.
     AgreeOnTime { node_id: NodeId, wall: TimestampMs },
     /// An only voter asks where a member's log ends, before it sends it anything.
     DescribeLog,
+    /// A broker asks the active controller for its last registration, before it registers.
+    DescribeRegistration(NodeId),
 }
 
 /// The answer to the [`PeerRequest`] of the same name.
@@ -111,6 +113,16 @@ pub enum PeerResponse {
     /// The time that most clocks have reached; none while the controller knows only its own.
     AgreedTime(Result<Option<TimestampMs>, ErrorCode>),
     Log(LogMarks),
+    /// None if the broker is not registered.
+    Registration(Result<Option<Registration>, ErrorCode>),
+}
+
+/// What a broker's registration says about the process and its disks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Registration {
+    pub broker_epoch: BrokerEpoch,
+    pub incarnation: IncarnationId,
+    pub directories: Vec<DirectoryId>,
 }
 
 /// What a node has of Kafka's metadata.

@@ -71,7 +71,8 @@ impl From<PeerResponse> for Response {
             | PeerResponse::Takeover(_)
             | PeerResponse::KafkaMetadata(_)
             | PeerResponse::AgreedTime(_)
-            | PeerResponse::Log(_) => Response::Pong,
+            | PeerResponse::Log(_)
+            | PeerResponse::Registration(_) => Response::Pong,
         }
     }
 }

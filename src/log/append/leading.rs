@@ -3,7 +3,6 @@
 
 use std::cell::RefCell;
 use std::io::IoSlice;
-use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use smallvec::{SmallVec, smallvec};
@@ -227,7 +226,7 @@ impl Log {
                 writer.verifications.note_marker(producer_id, producer_epoch, raises_epoch);
             }
         }
-        self.ends.log_end.store(run.log_end.0, Ordering::Release);
+        self.set_log_end(run.log_end);
         self.note_change();
         Ok(Appended::Run(count))
     }

@@ -167,7 +167,7 @@ impl Log {
         let published = batches.iter().map(|batch| (&batch.header, &batch.bytes));
         self.publish_all(writer, active.segment(), self.latest_epoch(), published, now);
         let next_offset = extent.next_offset();
-        self.ends.log_end.store(next_offset.0, Ordering::Release);
+        self.set_log_end(next_offset);
         if writer.producers.has_passed_mirrored(next_offset) {
             self.forget_mirrored(writer);
         }

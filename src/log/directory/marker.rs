@@ -9,10 +9,12 @@ use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::directory::old_copy::REGISTRATION;
 use crate::error::StorageError;
+use crate::log_ends::{self, LogEnds};
 use crate::stored::format::{RunningMarker, from_bytes, to_bytes};
 use ottla_storage::{Disk, OpenMode, Origin};
-use ottla_types::{BrokerEpoch, DirectoryId};
+use ottla_types::{BrokerEpoch, DirectoryId, Offset, TopicIdPartition};
 
 const RUNNING: &str = ".ottla_running";
 const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
@@ -81,7 +83,7 @@ pub(crate) struct Markers {
 impl Markers {
     /// True if the name is that of a marker.
     pub(crate) fn is_marker(name: &str) -> bool {
-        [RUNNING, CLEAN_SHUTDOWN].contains(&name)
+        [RUNNING, CLEAN_SHUTDOWN, REGISTRATION].contains(&name)
     }
 
     /// Reads both markers. Must be called before any log is loaded.
@@ -93,11 +95,7 @@ impl Markers {
             return PreviousRun::Clean { broker_epoch };
         }
         if !is_latest && self.last_stamp().is_some() {
-            tracing::warn!(
-                path = %self.directory.display(),
-                "the directory is not as its last run left it, as after a restore from a snapshot: \
-                 its replicas leave the ISRs and catch up"
-            );
+            self.warn_of_rollback();
         }
         match running {
             Some(marker) => {
@@ -115,6 +113,21 @@ impl Markers {
             None if is_new => PreviousRun::Fresh,
             None => PreviousRun::Unclean { broker_epoch: None },
         }
+    }
+
+    pub(crate) fn warn_of_rollback(&self) {
+        tracing::warn!(
+            path = %self.directory.display(),
+            "the directory is not as its last run left it, as after a restore from a snapshot: \
+             its replicas leave the ISRs and catch up"
+        );
+    }
+
+    /// Returns the ends of the logs that the previous run changed since its last stamps.
+    pub(crate) fn recent_log_ends(&self) -> Vec<(TopicIdPartition, Offset)> {
+        let Some(last) = self.last_stamp() else { return Vec::new() };
+        let content = self.disk.read(&log_ends::path_beside(&self.stamp_path()));
+        log_ends::recent(&content.unwrap_or_default(), last).collect()
     }
 
     /// True if the marker may be where it was written. The page cache survives only while the file
@@ -155,15 +168,28 @@ impl Markers {
     /// the page cache survives. Must not run at the same time as [`Self::write_running`].
     ///
     /// A failure removes the last stamp, which would go on vouching for all later snapshots.
-    pub(crate) fn stamp(&self) -> io::Result<()> {
-        let raised = self.raise_stamp();
+    pub(crate) fn stamp(&self, ends: &LogEnds) -> io::Result<()> {
+        let raised = match ends.is_kept() {
+            true => self.raise_stamp().map(|stamp| ends.note_stamp(stamp)),
+            false => Err(io::Error::other("the ends of the logs cannot be kept")),
+        };
         if raised.is_err() && self.disk.exists(&self.stamp_path()) {
             self.disk.remove_file(&self.stamp_path())?;
         }
         raised
     }
 
-    fn raise_stamp(&self) -> io::Result<()> {
+    /// Begins to keep this run's log ends. After a failure the first stamp fails too.
+    pub(crate) fn keep_log_ends(&self, ends: &LogEnds) {
+        if self.can_stamp()
+            && let Err(error) =
+                ends.begin(&self.disk, self.stamp_path(), self.last_stamp().unwrap_or(0))
+        {
+            tracing::warn!("{}: {error}", log_ends::path_beside(&self.stamp_path()).display());
+        }
+    }
+
+    fn raise_stamp(&self) -> io::Result<i64> {
         let file = self.disk.open(&self.directory.join(RUNNING), OpenMode::Write)?;
         let size_bytes = usize::try_from(file.size_bytes()?).map_err(io::Error::other)?;
         let marker = decode(&file.read_vec_at(size_bytes, 0)?).ok_or(io::ErrorKind::InvalidData)?;
@@ -173,7 +199,7 @@ impl Markers {
         let stamp = marker.stamp.wrapping_add(1);
         // In place, so that the file keeps its origin. It never gets shorter.
         file.write_at(&[IoSlice::new(&encode(&RunningMarker { stamp, ..marker }))], 0)?;
-        self.keep_stamp(stamp)
+        self.keep_stamp(stamp).map(|()| stamp)
     }
 
     fn last_stamp(&self) -> Option<i64> {
@@ -242,6 +268,12 @@ impl Markers {
             && let Err(error) = self.keep_stamp(last.wrapping_add(2))
         {
             tracing::warn!("{}: {error}", self.stamp_path().display());
+        }
+        let ends = log_ends::path_beside(&self.stamp_path());
+        if self.disk.exists(&ends)
+            && let Err(error) = self.disk.remove_file(&ends)
+        {
+            tracing::warn!("{}: {error}", ends.display());
         }
         Ok(())
     }

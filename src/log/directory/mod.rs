@@ -6,6 +6,7 @@
 //! - `kafkas`: recognises what Kafka wrote
 //! - `marker`: tells how the last run ended; `damage`: notes what opening finds before it is mended
 //! - `salvage`: keeps the rest of a log whose first segments are gone; `gone`: missing folders, and their stand-ins
+//! - `old_copy`: recognises a copy from before the broker's last run
 //! - `strays`: logs whose topics the metadata does not know
 //! - `meta_properties`: names the directory's owner; `new_cluster`: makes a copy a cluster of its
 //!   own
@@ -19,6 +20,7 @@ pub(crate) mod marker;
 pub(crate) mod meta_properties;
 pub(crate) mod new_cluster;
 pub(crate) mod new_log;
+pub(crate) mod old_copy;
 pub(crate) mod opening;
 pub(crate) mod recovery;
 pub(crate) mod room;
@@ -55,7 +57,7 @@ use ottla_types::{
     BrokerEpoch, Clock, DirectoryId, NodeId, Random, TopicIdPartition, TopicPartition, watch,
 };
 
-/// Interval between two stamps of the running marker. A rollback by less may go unnoticed.
+/// Interval between two stamps of the running marker.
 const STAMP_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Opens the catalog that lies at a path.
@@ -193,7 +195,7 @@ impl LogDirectory {
             *broker_epoch = BrokerEpoch::NONE;
             self.shared.go_offline("it was set back to a snapshot while the broker ran");
         }
-        markers.stamp()
+        markers.stamp(&self.shared.log_ends)
     }
 
     pub(crate) fn markers(&self) -> Markers {

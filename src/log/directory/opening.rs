@@ -10,7 +10,7 @@ use parking_lot::{Mutex, RwLock};
 
 use crate::directory::damage::DamageNotes;
 use crate::directory::kafkas::is_kafkas_log;
-use crate::directory::marker::Markers;
+use crate::directory::marker::{Markers, PreviousRun};
 use crate::directory::meta_properties::{
     META_PROPERTIES, MetaProperties, read_partition_metadata, replace_partition_metadata,
 };
@@ -21,7 +21,7 @@ use crate::directory::{LogDirectory, LogDirectoryOptions, LogEnvironment};
 use crate::error::{OpenError, StorageError};
 use crate::known::names::{DirectoryName, METADATA_TOPIC, METADATA_TOPIC_ID, discarded_name};
 use crate::moving::future::futures_found;
-use crate::partition_log::MissingLog;
+use crate::partition_log::{Log, MissingLog};
 use crate::shared::DirectoryShared;
 use crate::stored::{self, StoredLog};
 use ottla_storage::{Catalog, CatalogBatch, CatalogError, DirEntry, Disk, share_out};
@@ -66,7 +66,7 @@ pub(crate) fn open(
         tracing::warn!("{error}; until the next start, Kafka would not refuse this directory");
     }
 
-    let damage = Arc::new(DamageNotes::new(markers, previous_run));
+    let damage = Arc::new(DamageNotes::new(markers.clone(), previous_run));
     let OpenCatalog { catalog, stored, is_lost } = match read {
         Ok(read) => check_new(&path, &environment, read, meta.directory_id, &damage)?,
         Err(reason) => replace_catalog(&path, &environment, meta.directory_id, &damage, &reason)?,
@@ -92,6 +92,13 @@ pub(crate) fn open(
     }
     let logs = recover_all(&shared, found, environment.recovery_threads, &damage)?;
     let futures = recover_all(&shared, futures, environment.recovery_threads, &damage)?;
+    if matches!(previous_run, PreviousRun::ProcessDied { .. })
+        && lacks_last_appends(&markers, logs.values().chain(futures.values()))
+    {
+        markers.warn_of_rollback();
+        damage.lost()?;
+    }
+    markers.keep_log_ends(&shared.log_ends);
     let previous_run = damage.previous_run();
     tracing::info!(path = %path.display(), logs = logs.len(), ?previous_run, "directory open");
     let directory = LogDirectory {
@@ -109,6 +116,13 @@ pub(crate) fn open(
     };
     directory.recall_damage();
     Ok(Arc::new(directory))
+}
+
+/// True if a log lacks what the previous run appended just before it was killed.
+fn lacks_last_appends<'a>(markers: &Markers, logs: impl Iterator<Item = &'a Arc<Log>>) -> bool {
+    let ends: BTreeMap<_, _> =
+        logs.map(|log| (log.topic_id_partition(), log.log_end_offset())).collect();
+    markers.recent_log_ends().iter().any(|(log, noted)| ends.get(log).is_none_or(|end| end < noted))
 }
 
 /// Reads the directory's owner. A directory without one becomes this node's. Also returns whether

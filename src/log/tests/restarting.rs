@@ -4,9 +4,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::world::*;
-use crate::{AppendOrigin, LogDirectory, LogEnvironment, MetaProperties, OpenError, PreviousRun};
+use crate::{
+    AppendOrigin, LastRegistration, LogDirectory, LogEnvironment, MetaProperties, OpenError,
+    PreviousRun,
+};
 use ottla_storage::{CatalogError, Disk, Operation};
-use ottla_types::{BrokerEpoch, LeaderEpoch, Offset};
+use ottla_types::{BrokerEpoch, IncarnationId, LeaderEpoch, Offset};
 
 #[test]
 fn checkpointed_state_survives_a_crash() {
@@ -147,6 +150,77 @@ fn rule_unclean_a_directory_that_is_rolled_back_in_place_is_not_as_the_process_l
             file.write_at(&[std::io::IoSlice::new(&snapshot)], 0).unwrap();
         }
         assert_eq!(after.open().previous_run(), expected, "{stamps_later} later, closes: {closes}");
+    }
+}
+
+/// The process is killed before the stamp has risen after the snapshot.
+#[test]
+fn rule_unclean_a_rollback_of_the_last_append_is_noticed() {
+    let epoch = BrokerEpoch(8);
+    for (is_rolled_back, is_truncated) in [(false, false), (false, true), (true, false)] {
+        let world = World::new();
+        world.disk.create_dir_all(Path::new("/dev/shm")).unwrap();
+        let (directory, log) = one_log(&world);
+        directory.set_broker_epoch(epoch).unwrap();
+        directory.stamp_blocking().unwrap();
+        let append = || log.append_as_leader(batch(3), LeaderEpoch(4), AppendOrigin::Client);
+        append().unwrap();
+        let snapshot_bytes = log.size_bytes();
+        append().unwrap();
+        if is_truncated {
+            log.truncate_to_blocking(Offset(3)).unwrap();
+        }
+        let after = world.kill();
+        if is_rolled_back {
+            let segment = Path::new("/data/orders-0/00000000000000000000.log");
+            let file = after.disk.open(segment, ottla_storage::OpenMode::Write).unwrap();
+            file.set_len(snapshot_bytes).unwrap();
+        }
+        let expected = match is_rolled_back {
+            true => PreviousRun::Unclean { broker_epoch: Some(epoch) },
+            false => PreviousRun::ProcessDied { broker_epoch: epoch },
+        };
+        assert_eq!(after.open().previous_run(), expected, "truncated: {is_truncated}");
+    }
+}
+
+#[test]
+fn rule_unclean_the_logs_of_an_old_copy_are_stand_ins() {
+    let process = |number| IncarnationId(uuid::Uuid::from_u128(number));
+    let last = |epoch, number, has_directory| LastRegistration {
+        broker_epoch: BrokerEpoch(epoch),
+        incarnation: process(number),
+        has_directory,
+    };
+    // Process 2 has asked to register after epoch 5, unless it ran 0.3.0, and may have learned of epoch 8.
+    for (what, has_asked, has_learned, registered, is_old) in [
+        ("its own registration", true, true, last(8, 2, true), false),
+        ("one that it did not learn of", true, false, last(8, 2, true), false),
+        ("the one before it", true, false, last(5, 1, true), false),
+        ("a later run", true, true, last(9, 3, true), true),
+        ("a later run after an unknown epoch", true, false, last(9, 3, true), true),
+        ("a later run without this disk", true, true, last(9, 3, false), false),
+        ("a run of 0.3.0 on this disk", true, true, last(8, 3, true), false),
+        ("0.3.0's own registration", false, true, last(8, 2, true), false),
+        ("a run after that of 0.3.0", false, true, last(9, 3, true), true),
+    ] {
+        let world = World::new();
+        let (directory, _log) = one_log(&world);
+        if has_asked {
+            directory.prepare_registration_blocking(process(2), Some(last(5, 1, true))).unwrap();
+        }
+        if has_learned {
+            directory.set_broker_epoch(BrokerEpoch(8)).unwrap();
+        }
+        directory.close_blocking().unwrap();
+        // The first start dies before it is registered.
+        let mut world = world.kill();
+        for number in [10, 11] {
+            let directory = world.open();
+            directory.prepare_registration_blocking(process(number), Some(registered)).unwrap();
+            assert_eq!(directory.logs()[0].is_stand_in(), is_old, "{what}");
+            world = world.kill();
+        }
     }
 }
 

@@ -141,7 +141,7 @@ impl Log {
         for end in [&ends.flushed, &ends.recovery_point, &ends.resumed_at, &ends.compacted] {
             end.store(offset.0, Ordering::Release);
         }
-        ends.log_end.store(offset.0, Ordering::Release);
+        self.set_log_end(offset);
         ends.flagged_end.store(offset.0, Ordering::Release);
         self.set_tiered_end(None);
         self.forget_mirrored(writer);

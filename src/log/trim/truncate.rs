@@ -121,7 +121,7 @@ impl Log {
         last.unpublish(cut.last_size_bytes, cut.log_end)?;
         self.segments.store(Arc::new(segments));
         let ends = &self.ends;
-        ends.log_end.store(cut.log_end.0, Ordering::Release);
+        self.set_log_end(cut.log_end);
         self.cut_tiered_end(cut.log_end);
         for end in [&ends.high_watermark, &ends.recovery_point, &ends.flushed, &ends.resumed_at] {
             end.fetch_min(cut.log_end.0, Ordering::AcqRel);

@@ -75,10 +75,11 @@ impl LogEndReports {
         let lacking = lacking_logs(&image, self.node_id, &self.directories);
         if !lacking.is_empty() {
             tracing::warn!(
-                "this broker was last in sync for {}, and the logs are not where they were, so there is no \
-                 leader: is log.dirs right, and the disk mounted? Otherwise start the other replicas. \
-                 `ottla leader-election --election-type unclean --all-topic-partitions` then goes on with the \
-                 longest logs that are there, and gives up what these lack",
+                "this broker was last in sync for {}, and the logs are not where they were, or may be \
+                 old copies, so there is no leader: is log.dirs right, and the latest disk mounted? Otherwise \
+                 start the other replicas. `ottla leader-election --election-type unclean \
+                 --all-topic-partitions` then goes on with the longest logs that are there, and gives up \
+                 what these lack",
                 first_of(&lacking, MOST_NAMED)
             );
         }
