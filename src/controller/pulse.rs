@@ -73,8 +73,8 @@ struct State {
     /// True once there were enough witnesses. From then on this process depends on them, because the
     /// controller counts on it.
     depends: bool,
-    /// Where the quorum has shrunk to too few witnesses: those that know that this process wants to
-    /// depend on them no longer. Each of them may be the controller.
+    /// Where too few witnesses are left, or all but a few are new: those that know that this process wants
+    /// to depend on them no longer. Each of them may be the controller.
     notified: BTreeSet<NodeId>,
     under_way: BTreeMap<NodeId, usize>,
 }
@@ -195,7 +195,7 @@ impl State {
     /// Returns the witnesses to ask now, and those to name: none if this process does not depend on
     /// them, or wants to depend on them no longer.
     fn begin_beat(&mut self, now: Monotonic, reliance: Duration) -> (Vec<NodeId>, Vec<NodeId>) {
-        let is_enough = self.witnesses.count() >= ENOUGH;
+        let is_enough = self.witnesses.settled(now).count() >= ENOUGH;
         let recent = self.vouched.values().filter(|at| now.since(**at) < reliance);
         if is_enough {
             self.notified.clear();
@@ -207,7 +207,7 @@ impl State {
             true => self.witnesses.named(now),
             false => Vec::new(),
         };
-        (self.witnesses.polled(now).collect(), named)
+        (self.witnesses.polled().collect(), named)
     }
 
     /// True if the answers of that process count. A witness that restarts forgets that it has promised
@@ -253,7 +253,8 @@ impl VouchCall {
         if is_free && matches!(response, PeerResponse::Vouched(_)) {
             state.notified.insert(self.node);
         }
-        let counts = state.counts(now, self.node, witness.process);
+        let counts = state.counts(now, self.node, witness.process)
+            && state.witnesses.settled(sent).any(|node| node == self.node);
         // A voter of release 0.1.0 vouches for this node by answering at all: it promises nobody to
         // stop doing so.
         if counts && matches!(response, PeerResponse::Vouched(true) | PeerResponse::Pong) {
@@ -270,5 +271,30 @@ impl Drop for VouchCall {
         if let Some(under_way) = state.under_way.get_mut(&self.node) {
             *under_way -= 1;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::witnesses::SETTLED;
+
+    /// Otherwise it would answer nobody until the new ones have settled.
+    #[test]
+    fn broker_whose_witnesses_are_all_replaced_does_without_them_for_a_while() {
+        let now = Monotonic(Duration::from_secs(100));
+        let (old, new) = ([NodeId(1), NodeId(2)], [NodeId(3), NodeId(4)]);
+        let mut state = State { depends: true, ..State::default() };
+        state.witnesses.change(now, &old, false);
+        state.witnesses.change(now, &new, true);
+        assert_eq!(state.begin_beat(now, RELIANCE), (new.to_vec(), Vec::new()));
+        assert!(state.depends, "the controller may not know yet");
+        state.notified.extend(new);
+        state.begin_beat(now, RELIANCE);
+        assert!(!state.depends);
+
+        let later = now.plus(SETTLED);
+        state.vouched.extend(new.map(|node| (node, later)));
+        assert_eq!(state.begin_beat(later, RELIANCE), (new.to_vec(), new.to_vec()));
     }
 }

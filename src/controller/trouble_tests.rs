@@ -206,7 +206,7 @@ async fn restarted_witness_counts_only_after_an_answered_heartbeat() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn broker_is_either_given_up_or_told_that_it_is_in_service() {
+async fn heartbeat_either_prevents_giving_up_or_finds_the_broker_fenced() {
     let mut cluster = Cluster::new(1);
     cluster.liveness = patient();
     cluster.start_all().await;

@@ -1,7 +1,7 @@
 //! The witnesses of a node, which are the quorum's other voters, while the voters change. The active
 //! controller may give a broker up once all witnesses that the broker names have disowned it. So the
 //! names always include each witness on which the broker relies: a new one is named for a while before
-//! it is asked, and a former one for a while after.
+//! its answers count, and a former one for a while after.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,7 +14,7 @@ pub(super) const SETTLED: Duration = Duration::from_secs(10);
 /// The nodes that are or were witnesses.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Witnesses {
-    /// Time from which each present one is asked.
+    /// Time from which the answers of each present one count.
     present: BTreeMap<NodeId, Monotonic>,
     /// Time until which each former one is named.
     former: BTreeMap<NodeId, Monotonic>,
@@ -35,7 +35,12 @@ impl Witnesses {
     }
 
     /// Returns the witnesses to ask.
-    pub fn polled(&self, now: Monotonic) -> impl Iterator<Item = NodeId> {
+    pub fn polled(&self) -> impl Iterator<Item = NodeId> {
+        self.present.keys().copied()
+    }
+
+    /// Returns the witnesses whose answers count.
+    pub fn settled(&self, now: Monotonic) -> impl Iterator<Item = NodeId> {
         self.present.iter().filter(move |(_, from)| **from <= now).map(|(node, _)| *node)
     }
 
@@ -43,11 +48,6 @@ impl Witnesses {
     pub fn named(&self, now: Monotonic) -> Vec<NodeId> {
         let former = self.former.iter().filter(|(_, until)| **until > now).map(|(node, _)| node);
         self.present.keys().chain(former).copied().collect()
-    }
-
-    /// Returns the number of present witnesses.
-    pub fn count(&self) -> usize {
-        self.present.len()
     }
 
     /// True if all present witnesses are among `nodes`.
@@ -69,24 +69,24 @@ mod tests {
     }
 
     #[test]
-    fn witness_is_named_before_and_after_the_time_it_is_polled() {
+    fn witness_is_named_before_and_after_the_time_in_which_it_counts() {
         let mut witnesses = Witnesses::default();
         witnesses.change(at(0), &nodes(&[1, 2]), false);
         witnesses.change(at(20), &nodes(&[2, 3]), true);
-        for (second, polled, named) in [
+        for (second, settled, named) in [
             (0, nodes(&[2]), nodes(&[2, 3, 1])),
             (20, nodes(&[2]), nodes(&[2, 3, 1])),
             (29, nodes(&[2]), nodes(&[2, 3, 1])),
             (30, nodes(&[2, 3]), nodes(&[2, 3])),
         ] {
-            assert_eq!(witnesses.polled(at(second)).collect::<Vec<_>>(), polled, "at {second} s");
+            assert_eq!(witnesses.settled(at(second)).collect::<Vec<_>>(), settled, "at {second} s");
             assert_eq!(witnesses.named(at(second)), named, "at {second} s");
         }
     }
 
     /// Whatever happens to the voters, no witness is relied on that was not named long before.
     #[test]
-    fn every_polled_witness_was_named_for_a_whole_session() {
+    fn every_settled_witness_was_named_for_a_whole_session() {
         use ottla_types::Random;
         use ottla_types::random::SeededRandom;
         for seed in 0..200 {
@@ -101,7 +101,7 @@ mod tests {
                     witnesses.change(at(second), &nodes(&voters), true);
                 }
                 history.push(witnesses.named(at(second)));
-                for node in witnesses.polled(at(second)) {
+                for node in witnesses.settled(at(second)) {
                     let lately = history.iter().rev().take(9);
                     assert!(lately.clone().all(|named| named.contains(&node)), "seed {seed}");
                 }
