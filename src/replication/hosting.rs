@@ -337,6 +337,7 @@ impl Replicas {
     /// Sets aside the logs of replicas that the metadata does not assign to this node. Call it once
     /// the applied metadata is newer than this node's registration.
     pub async fn set_strays_aside(&self) -> Result<(), StorageError> {
+        let _assigning = self.assigning.lock().await;
         let image = self.metadata.image();
         let is_assigned = |name: &TopicPartition, topic_id: TopicId| {
             image.topic_by_id(topic_id).is_some_and(|topic| {
@@ -345,7 +346,11 @@ impl Replicas {
                     && partition.is_some_and(|it| it.is_replica(self.context.node))
             })
         };
-        let is_known = |log: &Log| is_assigned(log.topic_partition(), log.topic_id());
+        // A replica in use is given up with the metadata, which may assign it again before it is applied.
+        let is_known = |log: &Log| {
+            let name = log.topic_partition();
+            is_assigned(name, log.topic_id()) || self.partition(name).is_ok()
+        };
         for directory in self.online_directories() {
             for (name, topic_id) in directory.missing_logs() {
                 if !is_assigned(&name, topic_id) {

@@ -76,6 +76,7 @@ impl Replicas {
     }
 
     async fn apply(&self, known: &Image, image: &Arc<Image>, fetchers: &Fetchers) {
+        let _assigning = self.assigning.lock().await;
         let delta = broker_delta(known, image, self.context.node);
         if delta.brokers_changed {
             self.context.brokers.store(Arc::new(Brokers::of(image)));

@@ -83,6 +83,8 @@ pub struct Replicas {
     pub(super) applied: watch::Sender<u64>,
     /// The time since when new metadata is being applied; none if nothing is.
     pub(super) applying: Mutex<Option<Monotonic>>,
+    /// Held while metadata is applied, and while strays are set aside.
+    pub(super) assigning: tokio::sync::Mutex<()>,
     pub(super) failure: watch::Sender<Option<String>>,
     pub(super) stopping: watch::Sender<bool>,
     pub(super) supervisor: Mutex<Option<JoinHandle<()>>>,
@@ -135,6 +137,7 @@ impl Replicas {
             proposed: Mutex::new(Some(receiver)),
             applied: watch::Sender::new(0),
             applying: Mutex::default(),
+            assigning: tokio::sync::Mutex::default(),
             failure: watch::Sender::new(None),
             stopping: watch::Sender::new(false),
             supervisor: Mutex::default(),

@@ -553,6 +553,31 @@ impl Cluster {
         }
     }
 
+    /// Gives `orders` other replicas, all in sync, and publishes that.
+    pub(super) fn reassign(&self, replicas: &[i32]) {
+        let (topic_id, known) = {
+            let image = self.controller.image.lock();
+            let topic = image.topic("orders").unwrap();
+            (topic.id, topic.partition(PartitionId(0)).unwrap().clone())
+        };
+        let directory = |node: &i32| self.node(*node).directory.directory_id();
+        let nodes: Vec<NodeId> = replicas.iter().copied().map(NodeId).collect();
+        let state = Registered {
+            isr: nodes.clone(),
+            replicas: nodes,
+            directories: replicas.iter().map(directory).collect(),
+            partition_epoch: known.partition_epoch.next(),
+            ..(*known).clone()
+        };
+        self.controller.record(MetadataRecord::Partition {
+            topic_id,
+            partition: PartitionId(0),
+            state: Arc::new(state),
+            cause: Cause::ElectionRequested,
+        });
+        self.publish();
+    }
+
     /// Changes the registration of `orders` without publishing it.
     pub(super) fn change(&self, leader: Option<i32>, isr: &[i32]) {
         let (topic_id, known) = {

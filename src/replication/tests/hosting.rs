@@ -67,6 +67,20 @@ async fn logs_of_unknown_topics_are_set_aside_as_stray() {
 }
 
 #[tokio::test]
+async fn log_in_use_is_no_stray_while_its_replica_leaves_and_returns() {
+    let cluster = Cluster::with_orders(1).await;
+    cluster.produce(1, 5, -1).await.unwrap();
+    cluster.until_same(&[1, 2, 3]).await;
+    // Nothing yields in between, so node 3 applies both changes as one.
+    cluster.reassign(&[1, 2]);
+    cluster.node(3).replicas.set_strays_aside().await.unwrap();
+    cluster.reassign(&[1, 2, 3]);
+    assert_eq!(cluster.node(3).directory.strays().unwrap().len(), 0);
+    cluster.produce(1, 5, -1).await.unwrap();
+    cluster.until_same(&[1, 2, 3]).await;
+}
+
+#[tokio::test]
 async fn stray_log_is_removed_only_if_the_metadata_shows_its_deletion_or_move() {
     let mut cluster = Cluster::start(2, settings(1)).await;
     cluster.form("ours");
