@@ -38,7 +38,7 @@ use crate::workload::{Surroundings, TOPIC};
 use crate::world::machine::Machine;
 use plan::{Retention, TieringPlan};
 use scene::{Leader, Observed, REMOTE_READS, RESTORES, Scene, UPLOADS};
-use segments::Segments;
+use segments::{Seen, Segments};
 use store::{Request, Store};
 use tiered::{Moment, Tiered};
 
@@ -111,19 +111,23 @@ impl Tiers {
                 machine.skew.ahead_ms(self.around.trace.now() + Duration::from_millis(1));
             self.latest = self.latest.max(TimestampMs(self.around.timestamp().0 + ahead_ms + 2));
         }
-        let mut changes = Vec::new();
+        let (mut changes, mut lists) = (Vec::new(), BTreeMap::<_, Seen>::new());
         for machine in machines {
             let online = machine.server().and_then(|server| Some(server.replicas()?.online()));
             for partition in online.unwrap_or_default() {
                 let name = partition.topic_partition();
                 if name.topic.as_str() == REMOTE_LOG_METADATA {
                     changes.extend(self.segments.learn(name.partition, &partition.log())?);
+                    let seen = lists.entry(name.partition).or_default();
+                    seen.leader_epoch = seen.leader_epoch.max(partition.leadership_epoch());
+                    seen.longest = seen.longest.max(partition.log().log_end_offset());
                 } else if !name.topic.starts_with('_') {
                     self.look_at(machine, &partition, image)
                         .map_err(|what| format!("{}: {name} {what}", machine.name))?;
                 }
             }
         }
+        lists.into_iter().for_each(|(index, seen)| self.segments.note_leader(index, seen));
         let exists = |place: &TopicIdPartition| image.topic_by_id(place.topic_id).is_some();
         self.partitions.retain(|place, _| exists(place));
         self.scene.lock().leaders.retain(|place, _| exists(place));

@@ -7,7 +7,7 @@ use ottla_coordinator::remote::record::RemoteRecord;
 use ottla_log::Log;
 use ottla_record::{Record, batches};
 use ottla_types::remote::{RemoteSegment, RemoteSegmentId, RemoteSegmentState};
-use ottla_types::{Offset, PartitionId, TopicIdPartition};
+use ottla_types::{LeaderEpoch, Offset, PartitionId, TopicIdPartition};
 
 pub type Placed = (TopicIdPartition, RemoteSegment);
 
@@ -16,6 +16,21 @@ pub struct Segments {
     all: BTreeMap<RemoteSegmentId, Placed>,
     /// The end of the records that were read, and of those that are committed.
     ends: BTreeMap<PartitionId, (Offset, Offset)>,
+    leaders: BTreeMap<PartitionId, Leadership>,
+}
+
+/// The replicas of one partition at one look.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Seen {
+    pub leader_epoch: Option<LeaderEpoch>,
+    pub longest: Offset,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Leadership {
+    epoch: Option<LeaderEpoch>,
+    /// A leader that is gone may have committed up to here in its last step, which no look has seen.
+    unseen_end: Offset,
 }
 
 impl Segments {
@@ -63,9 +78,18 @@ impl Segments {
         }
     }
 
+    /// Takes in a look at all replicas of a partition that run.
+    pub fn note_leader(&mut self, index: PartitionId, seen: Seen) {
+        let known = self.leaders.entry(index).or_default();
+        let is_gone = known.epoch.is_some() && known.epoch != seen.leader_epoch;
+        let unseen_end = if is_gone { seen.longest } else { known.unseen_end.min(seen.longest) };
+        *known = Leadership { epoch: seen.leader_epoch, unseen_end };
+    }
+
     /// True if some commits could not be read so far.
     pub fn is_behind(&self) -> bool {
-        self.ends.values().any(|(read, committed)| read < committed)
+        let unseen = |index| self.leaders.get(index).map(|it| it.unseen_end).unwrap_or_default();
+        self.ends.iter().any(|(index, (read, committed))| *read < unseen(index).max(*committed))
     }
 
     pub fn is_finished(&self, id: RemoteSegmentId) -> bool {
