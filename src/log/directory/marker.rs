@@ -9,7 +9,6 @@ use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::directory::old_copy::REGISTRATION;
 use crate::error::StorageError;
 use crate::log_ends::{self, LogEnds};
 use crate::stored::format::{RunningMarker, from_bytes, to_bytes};
@@ -18,6 +17,8 @@ use ottla_types::{BrokerEpoch, DirectoryId, Offset, TopicIdPartition};
 
 const RUNNING: &str = ".ottla_running";
 const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
+/// Has the last attempt to register with the directory (`old_copy`).
+pub(crate) const REGISTRATION: &str = ".ottla_registration";
 /// A directory in memory. It outlives the process, and no snapshot of a disk has it.
 const SHARED_MEMORY: &str = "/dev/shm";
 

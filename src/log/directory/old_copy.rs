@@ -4,13 +4,10 @@
 use uuid::Uuid;
 
 use super::LogDirectory;
-use crate::directory::marker::PreviousRun;
+use crate::directory::marker::{PreviousRun, REGISTRATION};
 use crate::error::StorageError;
 use crate::known::names::METADATA_TOPIC;
 use ottla_types::{BrokerEpoch, IncarnationId};
-
-/// The file with the last [`Attempt`].
-pub(crate) const REGISTRATION: &str = ".ottla_registration";
 
 /// A broker's last registration, as the active controller has it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -193,7 +193,7 @@ fn rule_unclean_the_logs_of_an_old_copy_are_stand_ins() {
         has_directory,
     };
     // Process 2 has asked to register after epoch 5, unless it ran 0.3.0, and may have learned of epoch 8.
-    for (what, has_asked, has_learned, registered, is_old) in [
+    for (what, has_attempt, has_learned, registered, is_old) in [
         ("its own registration", true, true, last(8, 2, true), false),
         ("one that it did not learn of", true, false, last(8, 2, true), false),
         ("the one before it", true, false, last(5, 1, true), false),
@@ -206,7 +206,7 @@ fn rule_unclean_the_logs_of_an_old_copy_are_stand_ins() {
     ] {
         let world = World::new();
         let (directory, _log) = one_log(&world);
-        if has_asked {
+        if has_attempt {
             directory.prepare_registration_blocking(process(2), Some(last(5, 1, true))).unwrap();
         }
         if has_learned {
