@@ -29,6 +29,8 @@ pub(super) fn hash(seed: u64, bytes: impl AsRef<[u8]>) -> u64 {
 
 /// Deletes what Kafka wrote, durably. Anything else may be somebody's, and stays.
 pub(super) fn delete(disk: &dyn Disk, directory: &Path) -> Result<(), TakeoverError> {
+    // An attempt that was killed may not have synced the line that stops Kafka.
+    disk.sync_dir(directory).map_err(TakeoverError::io("sync", directory))?;
     for entry in list(disk, directory)? {
         let path = directory.join(&entry.name);
         let name = entry.name.strip_suffix(".tmp").unwrap_or(&entry.name);

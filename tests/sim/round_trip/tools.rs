@@ -164,8 +164,11 @@ impl Tools {
             let what = format_args!("{name}: {power:?} at call {call} of {calls}");
             machine.trace.note(&machine.name, what);
             self.crash(machines, machine, (call, power), tool);
-            half_way
-                .extend(HalfWay::of(&before, self.look(machine)?).map(|state| (machine, state)));
+            let after = self.look(machine)?;
+            // Likewise its seal: then all of Kafka's files must be as they were.
+            let is_undone = at_first[at].kafka_starts && after.files == at_first[at].files;
+            let state = HalfWay::of(&before, after).filter(|_| !is_undone);
+            half_way.extend(state.map(|state| (machine, state)));
         }
         let outcome = self.run(machines, tool).map_err(failed)?;
         machines[0].trace.note(&machines[0].name, format_args!("{name}: done"));
