@@ -98,7 +98,8 @@ impl<'a> Known<'a> {
             self.replicas(place)?.into_iter().map(|(_, replica)| replica.describe()).collect();
         let leaders: Vec<_> = all.iter().filter(|one| one.role == "leader").collect();
         let [leader] = leaders[..] else {
-            return Err(format!("{place} is led by {} nodes", leaders.len()));
+            let registered = self.image.partition(place);
+            return Err(format!("{place} is led by {} nodes: {registered:?}", leaders.len()));
         };
         if leader.isr.len() != all.len() {
             return Err(format!("the ISR of {place} is {:?}", leader.isr));

@@ -312,6 +312,17 @@ fn rule_eligible_partly_refilled_stand_in_elects_nobody_but_is_compared() {
 }
 
 #[test]
+fn rule_eligible_stand_in_loses_to_an_equal_log() {
+    let mut world = all_lost();
+    report(&mut world, 1, -1, LogEnd::of_stand_in(Offset::ZERO).0);
+    world.start(3, PreviousRun::Unclean);
+    for node in [2, 3] {
+        report(&mut world, node, -1, 0);
+    }
+    assert_eq!(world.state().0, 2);
+}
+
+#[test]
 fn rule_eligible_wrong_disks_that_are_rolled_out_to_all_brokers_elect_nobody() {
     let mut world = World::of(3).with_topic();
     for node in [3, 2, 1] {
