@@ -13,11 +13,15 @@ const NAME: &str = "operator";
 /// The time that a reassignment gets before the next one.
 const PAUSE: Duration = Duration::from_millis(700);
 
+/// After this time a replica has not needed a restore: its node was away, and has kept the log.
+const PATIENCE: Duration = Duration::from_secs(20);
+
 /// Works until a follower is restored.
 pub async fn run(around: Surroundings, scene: Arc<Mutex<Scene>>) -> turmoil::Result {
     let mut client = around.client(NAME);
-    let mut added = None;
+    let (mut added, mut added_at) = (None, Duration::ZERO);
     while around.recorder.count_of(RESTORES) == 0 {
+        added = added.filter(|_| around.trace.now() < added_at + PATIENCE);
         let next = {
             let scene = scene.lock();
             let mut leaders = scene.leaders.iter().filter(|(_, leader)| {
@@ -38,6 +42,7 @@ pub async fn run(around: Surroundings, scene: Arc<Mutex<Scene>>) -> turmoil::Res
                 replicas.retain(|node| Some(*node) != follower);
             }
             replicas.extend(added);
+            added_at = around.trace.now();
             reassigner::reassign(&around, NAME, &mut client, partition, Some(replicas)).await;
         }
         tokio::time::sleep(PAUSE).await;
