@@ -113,9 +113,10 @@ impl BrokerProbe {
         let count = lacking_logs(image, node, &self.directories).len();
         (count > 0).then(|| {
             format!(
-                "{count} partitions have no leader because this node lacks their logs: mount the disk or \
-                 correct log.dirs and restart it, or give their records up with `ottla leader-election \
-                 --election-type unclean --all-topic-partitions`"
+                "{count} partitions have no leader because this node lacks their logs, or may have old \
+                 copies: mount the latest disk or correct log.dirs, and restart it. If they still wait, \
+                 `ottla leader-election --election-type unclean --all-topic-partitions` goes on with the \
+                 logs that are there, and gives up what these lack"
             )
         })
     }

@@ -268,7 +268,10 @@ impl Replicas {
         let older_producers = (may_know_older && newest_producer.0 >= 0).then_some(newest_producer);
         let (topic_id, owner) = (replica.topic_id, owner(image));
         let wanted = replica.partition.directory_of(self.context.node);
+        let is_old_copy =
+            |any: &Arc<LogDirectory>| any.is_old_copy() && Some(any.directory_id()) == wanted;
         let is_stand_in = wanted.is_some_and(|wanted| self.lacks(wanted))
+            || self.online_directories().any(is_old_copy)
             || self.online_directories().any(|any| any.misses(&topic_partition, topic_id));
         let new = NewLog { topic_partition, topic_id, config, older_producers, owner, is_stand_in };
         let log = directory.create_together(new).await?;
@@ -371,6 +374,9 @@ impl Replicas {
                 if !is_known(&log) {
                     directory.mark_stray(name, given_up_by(&image, &log)).await?;
                 }
+            }
+            if self.hosted.read().values().all(|it| matches!(it, Hosted::Online(_))) {
+                directory.forget_old_copy().await?;
             }
         }
         Ok(())

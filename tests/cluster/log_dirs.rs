@@ -137,7 +137,7 @@ fn lone_replicas_of_an_unmounted_disk_wait_for_it_or_for_an_unclean_election() {
 #[test]
 fn lone_replicas_of_an_old_copy_of_a_disk_do_not_lead() {
     let mut cluster = Cluster::start_with_directories(1, 2, "");
-    cluster.create_topic(TOPIC, PARTITIONS, 1, &[]);
+    cluster.create_topic(TOPIC, PARTITIONS / 2, 1, &[]);
     cluster.terminate(1);
     let second = cluster.node(1).directories[1].clone();
     let (old, new) = (second.with_extension("old"), second.with_extension("new"));
@@ -145,9 +145,20 @@ fn lone_replicas_of_an_old_copy_of_a_disk_do_not_lead() {
     assert!(copied.unwrap().success());
     cluster.spawn(1);
     cluster.await_in_sync(TOPIC, 1);
+    // The copy has no folders of these.
+    cluster.ottla(&[
+        "topics",
+        "--alter",
+        "--topic",
+        TOPIC,
+        "--partitions",
+        &PARTITIONS.to_string(),
+    ]);
+    cluster.await_in_sync(TOPIC, 1);
     let load = Load::start(&cluster, TOPIC, PARTITIONS, 2_000);
     load.await_progress(500);
-    let history = load.finish();
+    let (history, on_the_disk) = (load.finish(), in_second(&cluster));
+    assert!(on_the_disk.iter().any(|partition| *partition >= PARTITIONS / 2), "{on_the_disk:?}");
 
     for (away, back) in [(&new, &old), (&old, &new)] {
         cluster.terminate(1);
@@ -158,7 +169,7 @@ fn lone_replicas_of_an_old_copy_of_a_disk_do_not_lead() {
         eventually("the broker's warning", || (warnings(&cluster) > before).then_some(()));
         let offline = cluster.ottla(&["topics", "--describe", "--unavailable-partitions"]);
         let waiting = offline.matches(&format!("Topic: {TOPIC}")).count();
-        assert_eq!(waiting, in_second(&cluster).len(), "{offline}");
+        assert_eq!(waiting, on_the_disk.len(), "{offline}");
     }
     cluster.ottla(&["leader-election", "--election-type", "unclean", "--all-topic-partitions"]);
     cluster.await_in_sync(TOPIC, 1);

@@ -95,7 +95,8 @@ impl Markers {
         if is_latest && let Some(broker_epoch) = self.read_clean() {
             return PreviousRun::Clean { broker_epoch };
         }
-        if !is_latest && self.last_stamp().is_some() {
+        let is_stamped = running.as_ref().is_some_and(|marker| marker.stamp != 0);
+        if !is_latest && is_stamped && self.last_stamp().is_some() {
             self.warn_of_rollback();
         }
         match running {
@@ -120,7 +121,7 @@ impl Markers {
         tracing::warn!(
             path = %self.directory.display(),
             "the directory is not as its last run left it, as after a restore from a snapshot: \
-             its replicas leave the ISRs and catch up"
+             its replicas leave the ISRs and catch up. Later records that no other replica has are lost"
         );
     }
 

@@ -32,7 +32,7 @@ pub(crate) mod to_open;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -109,6 +109,8 @@ pub struct LogDirectory {
     /// Logs waiting to be created.
     pub(crate) creations: Arc<Gathering<NewLog, Made>>,
     pub(crate) previous_run: PreviousRun,
+    /// See [`LogDirectory::is_old_copy`].
+    pub(crate) is_old_copy: AtomicBool,
     pub(crate) broker_epoch: Mutex<BrokerEpoch>,
     /// Held during a checkpoint: one at a time.
     pub(crate) checkpointing: Mutex<()>,

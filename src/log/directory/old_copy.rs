@@ -1,12 +1,16 @@
 //! Recognises a copy of a directory from before its broker's last run, such as the old disk after a move to a new
 //! one (rule `unclean`). The original may still exist, so the copy's logs must not pass for those that were in sync.
 
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
 use uuid::Uuid;
 
 use super::LogDirectory;
 use crate::directory::marker::{PreviousRun, REGISTRATION};
 use crate::error::StorageError;
 use crate::known::names::METADATA_TOPIC;
+use ottla_storage::offload;
 use ottla_types::{BrokerEpoch, IncarnationId};
 
 /// A broker's last registration, as the active controller has it.
@@ -24,11 +28,14 @@ struct Attempt {
     /// The registration before it.
     after: BrokerEpoch,
     incarnation: IncarnationId,
+    /// See [`LogDirectory::is_old_copy`].
+    is_old_copy: bool,
 }
 
 impl Attempt {
     fn text(self) -> String {
-        let fields = format!("{} {}", self.after.0, self.incarnation.0.simple());
+        let fields =
+            format!("{} {} {}", self.after.0, self.incarnation.0.simple(), self.is_old_copy);
         format!("{fields} {:08x}\n", crc32c::crc32c(fields.as_bytes()))
     }
 
@@ -36,7 +43,9 @@ impl Attempt {
         let mut fields = str::from_utf8(content).ok()?.split(' ');
         let after = BrokerEpoch(fields.next()?.parse().ok()?);
         let incarnation = IncarnationId(Uuid::try_parse(fields.next()?).ok()?);
-        Some(Attempt { after, incarnation }).filter(|it| it.text().as_bytes() == content)
+        let is_old_copy = fields.next()?.parse().ok()?;
+        Some(Attempt { after, incarnation, is_old_copy })
+            .filter(|it| it.text().as_bytes() == content)
     }
 }
 
@@ -61,32 +70,69 @@ impl LogDirectory {
         incarnation: IncarnationId,
         last: Option<LastRegistration>,
     ) -> Result<(), StorageError> {
-        let (disk, path) = (&*self.shared.disk, self.shared.path.join(REGISTRATION));
-        let noted = disk.exists(&path).then(|| disk.read(&path).ok()).flatten();
-        let noted = noted.and_then(|content| Attempt::parse(&content));
+        let noted = self.last_attempt();
         let after = last.map_or(BrokerEpoch::NONE, |last| last.broker_epoch);
-        let attempt = Attempt { after, incarnation };
-        if noted == Some(attempt) || last.is_some_and(|last| last.incarnation == incarnation) {
+        if noted.is_some_and(|it| (it.after, it.incarnation) == (after, incarnation))
+            || last.is_some_and(|last| last.incarnation == incarnation)
+        {
             return Ok(());
         }
-        if last.is_some_and(|last| is_old(noted, self.previous_run, last)) {
-            tracing::warn!(
-                path = %self.path().display(),
-                "this is an old copy: the broker has run with a later one of this directory. Its replicas \
-                 catch up, and a partition that has no other replica in sync gets no leader"
-            );
-            let logs = self.all_logs();
-            logs.iter()
-                .filter(|log| log.topic_partition().topic.as_str() != METADATA_TOPIC)
-                .filter(|log| !log.is_stand_in())
-                .try_for_each(|log| log.set_stand_in_blocking(true))
-                .inspect_err(|error| self.shared.go_offline(&error.to_string()))?;
-        }
-        let written = disk.write_atomic(&path, attempt.text().as_bytes());
-        if written.is_err() && disk.exists(&path) {
+        let is_found = last.is_some_and(|last| is_old(noted, self.previous_run, last));
+        let is_old_copy = is_found || noted.is_some_and(|it| it.is_old_copy);
+        self.is_old_copy.store(is_old_copy, Ordering::Release);
+        let marked = if is_found { self.make_logs_stand_ins() } else { Ok(()) };
+        let attempt = Attempt { after, incarnation, is_old_copy };
+        let Err(error) = marked.and_then(|()| self.note_attempt(attempt)) else { return Ok(()) };
+        let (disk, path) = (&*self.shared.disk, self.shared.path.join(REGISTRATION));
+        if is_old_copy {
+            self.shared.go_offline(&error.to_string());
+        } else if disk.exists(&path) {
             // With the earlier attempt, the next run could take the directory for an old copy.
             disk.remove_file(&path).map_err(StorageError::io("remove", &path))?;
         }
+        Err(error)
+    }
+
+    /// True if this is an old copy that may lack the logs of later replicas. Theirs must be stand-ins too.
+    pub fn is_old_copy(&self) -> bool {
+        self.is_old_copy.load(Ordering::Acquire)
+    }
+
+    /// Ends [`Self::is_old_copy`]. Every replica of the directory must have its log.
+    pub async fn forget_old_copy(self: &Arc<Self>) -> Result<(), StorageError> {
+        if !self.is_old_copy.swap(false, Ordering::AcqRel) {
+            return Ok(());
+        }
+        let directory = Arc::clone(self);
+        let job = move || match directory.last_attempt() {
+            Some(attempt) => directory.note_attempt(Attempt { is_old_copy: false, ..attempt }),
+            None => Ok(()),
+        };
+        offload(&*self.shared.offload, job).await?
+    }
+
+    fn make_logs_stand_ins(&self) -> Result<(), StorageError> {
+        tracing::warn!(
+            path = %self.path().display(),
+            "this is an old copy, or one was used by mistake: the broker's last run had another copy of this \
+             directory. Its replicas catch up. A partition with no other replica in sync waits for an unclean \
+             election: ask for that only on the disk with the latest records"
+        );
+        let logs = self.all_logs();
+        logs.iter()
+            .filter(|log| log.topic_partition().topic.as_str() != METADATA_TOPIC)
+            .filter(|log| !log.is_stand_in())
+            .try_for_each(|log| log.set_stand_in_blocking(true))
+    }
+
+    fn last_attempt(&self) -> Option<Attempt> {
+        let (disk, path) = (&*self.shared.disk, self.shared.path.join(REGISTRATION));
+        Attempt::parse(&disk.exists(&path).then(|| disk.read(&path).ok())??)
+    }
+
+    fn note_attempt(&self, attempt: Attempt) -> Result<(), StorageError> {
+        let path = self.shared.path.join(REGISTRATION);
+        let written = self.shared.disk.write_atomic(&path, attempt.text().as_bytes());
         written.map_err(StorageError::io("write", &path))
     }
 }

@@ -108,6 +108,7 @@ pub(crate) fn open(
         futures: RwLock::new(futures),
         creations: Arc::default(),
         previous_run,
+        is_old_copy: false.into(),
         broker_epoch: Mutex::new(previous_run.intact_epoch().unwrap_or(BrokerEpoch::NONE)),
         checkpointing: Mutex::new(()),
         checkpoints: Mutex::new(None),

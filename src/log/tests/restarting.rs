@@ -219,6 +219,7 @@ fn rule_unclean_the_logs_of_an_old_copy_are_stand_ins() {
             let directory = world.open();
             directory.prepare_registration_blocking(process(number), Some(registered)).unwrap();
             assert_eq!(directory.logs()[0].is_stand_in(), is_old, "{what}");
+            assert_eq!(directory.is_old_copy(), is_old, "{what}");
             world = world.kill();
         }
     }
