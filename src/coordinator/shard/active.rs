@@ -31,6 +31,8 @@ pub(super) struct Active<M: ShardMachine> {
     perform: Perform<M>,
     /// The offset after the last record that was applied.
     end: Offset,
+    /// The log was synced up to here at the last release. A sync that has ended since wakes nobody.
+    synced: Offset,
     last_request: u64,
     /// The version of the newest metadata that the machine was given.
     metadata_version: Option<u64>,
@@ -58,6 +60,7 @@ impl<M: ShardMachine> Active<M> {
             options,
             perform,
             end,
+            synced: Offset::ZERO,
             last_request: 0,
             metadata_version: None,
             waiting: BTreeMap::new(),
@@ -143,6 +146,7 @@ impl<M: ShardMachine> Active<M> {
     /// # Errors
     /// The leadership is lost.
     pub(super) fn release(&mut self, live: bool) -> Result<(), LeadershipLost> {
+        self.synced = self.partition.log().flushed_offset();
         let committed =
             self.partition.committed_in_epoch(self.leader_epoch).map_err(|_| LeadershipLost)?;
         while let Some(held) = self.held.pop_front_if(|held| held.end <= committed) {
@@ -191,10 +195,10 @@ impl<M: ShardMachine> Active<M> {
         self.held.front().map(|held| held.deadline)
     }
 
-    /// True if a held response waits for appended records to be synced on this broker.
+    /// True if a held response or an effect waits for appended records to be synced on this broker.
     pub(super) fn needs_sync(&self) -> bool {
-        let synced = self.partition.log().flushed_offset();
-        self.partition.flushes_before_ack() && self.held.back().is_some_and(|it| it.end > synced)
+        let awaited = self.held.back().map(|it| it.end).max(self.effects.back().map(|it| it.0));
+        self.partition.flushes_before_ack() && awaited.is_some_and(|end| end > self.synced)
     }
 
     /// Notes that the task wakes by itself at `armed`.

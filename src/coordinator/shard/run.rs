@@ -174,6 +174,8 @@ impl<M: ShardMachine> Shard<M> {
                     if let Err(error) = synced {
                         let error = super::refusal::of(error);
                         self.with_active(|active| active.refuse_held(error)).unwrap_or_default();
+                        // Effects go on waiting, and would ask for the next sync at once.
+                        syncing = Some(tokio::time::sleep(RETRY_PAUSE).map(Ok).boxed());
                     }
                 }
                 Some(()) = OptionFuture::from(sleep) => {}

@@ -119,6 +119,19 @@ async fn response_waits_for_the_flush_if_the_topic_flushes_before_ack() {
     world.stop().await;
 }
 
+/// As the markers of a transaction that has timed out: no request follows that would release them.
+#[tokio::test(start_paused = true)]
+async fn effect_of_a_tick_is_performed_after_the_flush() {
+    let settings = TopicConfig { min_isr: 1, flush_before_ack: true, ..TopicConfig::default() };
+    let world = World::start_with(1, &[1], settings).await;
+    world.until_loaded().await;
+    let later = |id| Command::AddLater(id, Duration::from_secs(1));
+    assert_eq!(world.coordinator.submit("any", later).await, Ok(0));
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    assert_eq!(*world.performed.lock(), [1_000]);
+    world.stop().await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn machine_panic_fails_the_shard_until_the_next_leader_epoch() {
     let world = World::loaded(&[1, 2]).await;

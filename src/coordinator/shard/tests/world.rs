@@ -104,6 +104,7 @@ impl Machine for Counter {
             Command::Panic => panic!("as the test wants"),
             Command::Tick => {
                 decision.records = vec![1_000];
+                decision.effects = vec![self.total + 1_000];
                 decision.notes = vec![Note::Deadline(None)];
             }
             Command::Loaded => decision.notes = vec![Note::Loaded],
