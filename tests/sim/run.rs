@@ -23,6 +23,7 @@ use crate::streams::{self, Application};
 use crate::tiering::plan::{Retention, TieringPlan};
 use crate::tiering::{self, Tiers};
 use crate::trace::{self, Trace};
+use crate::workload::lost_disk;
 use crate::workload::plan::{Plan, Sending};
 use crate::workload::recorder::Recorder;
 use crate::workload::transactional::Generation;
@@ -570,7 +571,11 @@ impl Run<'_> {
         self.tiers.iter_mut().for_each(Tiers::begin_ending);
         self.application.iter().for_each(Application::begin_ending);
         let patience = self.around.trace.now() + HEALING;
+        let mut gives_up_at = Some(self.around.trace.now() + HEALING / 3);
         let copies = loop {
+            if gives_up_at.take_if(|at| self.around.trace.now() > *at).is_some() {
+                self.give_up_replaced_disks();
+            }
             let has_moved = self.mirroring.as_ref().map_or(Ok(()), Mirroring::is_complete);
             let is_worked_off =
                 self.queue.as_mut().map_or(Ok(()), |queue| queue.is_complete(&self.machines));
@@ -608,6 +613,16 @@ impl Run<'_> {
         match report.failures()[..] {
             [] => Ok(report),
             _ => Err(report.explain(&history, |process| self.around.recorder.name(process))),
+        }
+    }
+
+    fn give_up_replaced_disks(&mut self) {
+        let known = ending::newest_image(&self.machines).zip(self.faults.replaced());
+        let lost = known.map(|(image, node)| lost_disk::waiting_for(&image, node));
+        if let Some(lost) = lost.filter(|lost| !lost.is_empty()) {
+            let around =
+                Surroundings { machine: lost_disk::MACHINE.to_owned(), ..self.around.clone() };
+            self.sim.client(lost_disk::MACHINE, lost_disk::give_up(around, lost));
         }
     }
 

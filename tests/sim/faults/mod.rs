@@ -320,6 +320,11 @@ impl Faults {
         }
     }
 
+    /// Returns the node whose disks were replaced.
+    pub fn replaced(&self) -> Option<i32> {
+        self.replaced
+    }
+
     /// True if the machine is meant to be down.
     pub fn is_down(&self, id: i32) -> bool {
         self.lasting.values().any(|kind| kind.takes_down() == Some(id))

@@ -6,7 +6,7 @@
 //! - [`producer`], [`idempotent`], [`transactional`], [`consumer`], [`member`]: write and read
 //! - [`admin`], [`upkeep`], [`topic_churn`]: create, change and delete topics
 //! - [`schemas`]: register schemas; [`rules`]: makes and removes access rules
-//! - [`leader_moves`]: moves leaders; [`reassigner`]: moves replicas
+//! - [`leader_moves`]: moves leaders; [`reassigner`]: moves replicas; [`lost_disk`]: gives a disk up
 //! - [`feature_levels`]: raises features, and lowers them; [`voters`]: changes the quorum
 //! - [`producer_ids`]: asks for producer ids
 //! - [`produce`]: the records of producers, their requests and the answers; [`extras`]: their keys and delays
@@ -18,6 +18,7 @@ pub mod extras;
 pub mod feature_levels;
 pub mod idempotent;
 pub mod leader_moves;
+pub mod lost_disk;
 pub mod member;
 pub mod plan;
 pub mod produce;
