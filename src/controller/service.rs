@@ -25,6 +25,9 @@ use ottla_types::{DirectoryId, ErrorCode, NodeId};
 /// The longest time for which the answer to a change of the voters waits for the timeline.
 const TIMELINE_PATIENCE: Duration = Duration::from_millis(100);
 
+/// The longest time for which a question about a registration waits for the commands before it.
+const REGISTRATION_PATIENCE: Duration = Duration::from_secs(5);
+
 impl Controller {
     /// Serves a connection whose first bytes are the peer magic; the stream still has them.
     pub async fn accept_peer(self: &Arc<Self>, stream: BoxStream) {
@@ -252,7 +255,9 @@ impl Controller {
 
     /// Returns a broker's last registration, if this node is the active controller.
     async fn registration(&self, node_id: NodeId) -> Result<Option<Registration>, ErrorCode> {
-        self.leadership.confirm(&self.raft).await.ok_or(ErrorCode::NotController)?;
+        // A registration that an earlier process has left in the queue is decided first.
+        let decided = self.submit_here(Command::Tick, None, None, REGISTRATION_PATIENCE).await;
+        decided.map_err(|_| ErrorCode::NotController)?;
         Ok(self.metadata.image().broker(node_id).map(|broker| Registration {
             broker_epoch: broker.broker_epoch,
             incarnation: broker.incarnation,
