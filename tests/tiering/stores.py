@@ -18,6 +18,9 @@ SECRET = "only-for-this-test"
 RIGHTS = {"anonymous": ["Admin", "Read", "Write", "List"], "writer": ["Read", "Write", "List"], "reader": ["Read", "List"]}
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
+# No marker is as long, and every segment is longer.
+MARKER_BYTES = 99
+
 
 class Folder:
     def __init__(self, path: Path) -> None:
@@ -29,8 +32,12 @@ class Folder:
         return sorted(glob.glob("*/*/*/*.segment", root_dir=self.path))
 
     def has_uploaded_parts(self) -> bool:
-        """A leader that is killed may leave an upload without parts."""
-        return bool(glob.glob(".uploads/*/part-size", root_dir=self.path))
+        """Of segments. A broker that is killed may leave an upload without parts, or that of its marker."""
+        for name in glob.glob(".uploads/*/part-size", root_dir=self.path):
+            with contextlib.suppress(FileNotFoundError):
+                if int((self.path / name).read_text() or 0) > MARKER_BYTES:
+                    return True
+        return False
 
     def get(self, key: str) -> bytes:
         return (self.path / key).read_bytes()
@@ -78,6 +85,7 @@ class Bucket:
 
     def has_uploaded_parts(self) -> bool:
         uploads = ElementTree.fromstring(self.request("GET", "?uploads")).findall("{*}Upload")
+        uploads = [it for it in uploads if "/owners/" not in it.findtext("{*}Key", "")]
         return any(b"<Part>" in self.request("GET", f"/{it.findtext('{*}Key')}?uploadId={it.findtext('{*}UploadId')}") for it in uploads)
 
     def get(self, key: str) -> bytes:
