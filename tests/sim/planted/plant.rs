@@ -47,7 +47,8 @@ pub fn changed_files() -> Result<BTreeMap<&'static str, String>, String> {
                 let count = text.matches(old).count();
                 return Err(format!("{}: {file} has {count} times:\n{old}", bug.name));
             };
-            let choice = format!("ottla_types::planted::is(\"{}\")", bug.name);
+            let types = if file.starts_with("src/types/") { "crate" } else { "ottla_types" };
+            let choice = format!("{types}::planted::is(\"{}\")", bug.name);
             places.entry(file).or_default().push((at, old, new.replace(PLANTED, &choice)));
         }
     }
