@@ -81,12 +81,16 @@ fn write_the_copy() {
     changed.insert("src/types/lib.rs", read("src/types/lib.rs") + "pub mod planted;\n");
     changed.insert("src/types/planted.rs", CHOICE.to_owned());
     // With a version of its own, Cargo shares only the dependencies between the copy and this workspace.
-    let version = concat!("\nversion = \"", env!("CARGO_PKG_VERSION"));
-    for file in ["Cargo.toml", "Cargo.lock"] {
-        changed.insert(
-            file,
-            read(file).replace(&format!("{version}\""), &format!("{version}+planted\"")),
-        );
+    // Clients send it in ApiVersions, which allows no plus sign.
+    let version = env!("CARGO_PKG_VERSION");
+    for file in ["Cargo.toml", "Cargo.lock", "tests/features/Cargo.toml"] {
+        let mut text = read(file);
+        for before in ["\nversion = \"", "version = \"="] {
+            let (old, new) =
+                (format!("{before}{version}\""), format!("{before}{version}-planted\""));
+            text = text.replace(&old, &new);
+        }
+        changed.insert(file, text);
     }
     for part in ["src", "tests/features", "tests/sim", "tests/tidy", "benches/micro"] {
         copy(part, to, &changed).unwrap_or_else(|error| panic!("{part}: {error}"));
