@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Plants bugs into a copy of the product, one at a time, and tells how many seeds of the simulation it
-# takes to find each. The bugs are listed in tests/sim/planted.
+# takes to find each. The bugs are listed in tests/tidy/planted.
 #
 #   ./scripts/planted.sh [--seeds N] [--from SEED] [NAME...]   these bugs, or all; at most N seeds each
 #                                                              (default 200), from SEED (default 1) on
@@ -23,9 +23,9 @@ done
 
 target=${CARGO_TARGET_DIR:-$PWD/target}
 export OTTLA_PLANTED_COPY="$target/planted"
-# As sim.sh has it, so that both share what is built.
+# As sim.sh has it, so that both share the dependencies.
 export CARGO_PROFILE_TEST_OPT_LEVEL=${CARGO_PROFILE_TEST_OPT_LEVEL:-1}
-cargo test --quiet --locked -p ottla-sim planted::plant::write_the_copy -- --ignored --exact >/dev/null
+cargo test --quiet --locked -p ottla-tidy planted::plant::write_the_copy -- --ignored --exact >/dev/null
 if [ "$seeds" = 0 ]; then
   cut -f 1,2 "$OTTLA_PLANTED_COPY/bugs.tsv" | column -t -s "$(printf '\t')"
   exit

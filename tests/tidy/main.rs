@@ -6,6 +6,7 @@ mod checks;
 mod circles;
 mod names;
 mod pages;
+mod planted;
 mod released;
 mod source;
 

@@ -95,11 +95,11 @@ pub const BUGS: &[Bug] = &[
                  member (rule `watermark`, KIP-497)",
         edits: &[(
             "src/replication/leader/mod.rs",
-            "            let counts = self.isr.maximal_contains(*node)
-                || (progress",
-            "            let counts = (PLANTED && self.isr.committed().contains(node))
-                || (!PLANTED && self.isr.maximal_contains(*node))
-                || (!PLANTED && progress",
+            "        self.isr.maximal_contains(node)
+            || (progress",
+            "        (PLANTED && self.isr.committed().contains(&node))
+            || (!PLANTED && self.isr.maximal_contains(node))
+            || (!PLANTED && progress",
         )],
     },
     Bug {
