@@ -11,10 +11,12 @@
 //! - [`remote`]: segments in remote storage, and the keys of their objects
 //! - [`datetime`]: dates as text; [`text`]: text in any encoding; [`properties`]: Java's properties files
 //! - [`subject_strategy`]: how a schema's subject follows from its topic
+//! - [`coverage`]: marks at rare branches, for the simulation
 
 pub mod backoff;
 pub mod bandwidth;
 pub mod clock;
+pub mod coverage;
 pub mod datetime;
 pub mod error_code;
 pub mod guarded_bytes;
