@@ -17,7 +17,7 @@ use crate::handle::{Controller, Submitter};
 use crate::heartbeat::{Heartbeats, Round, SessionChange, Step, decide};
 use crate::machine::{Command, ControllerRefusal, RegisterBroker, Reply};
 use crate::peer::message::{
-    BrokerHeartbeatRequest, BrokerHeartbeatResponse, PeerRequest, PeerResponse, Registration,
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, PeerRequest, PeerResponse,
 };
 use ottla_log::{LastRegistration, LogDirectory, StorageError};
 use ottla_metadata::{Endpoint, Image};
@@ -61,7 +61,7 @@ pub trait ControllerChannel: Send + Sync + 'static {
         &self,
         _node_id: NodeId,
         _deadline: Monotonic,
-    ) -> impl Future<Output = Result<Option<Registration>, ErrorCode>> + Send {
+    ) -> impl Future<Output = Result<Option<LastRegistration>, ErrorCode>> + Send {
         async { Ok(None) }
     }
     /// Returns the newest image.
@@ -88,11 +88,11 @@ impl ControllerChannel for Controller {
         &self,
         node_id: NodeId,
         deadline: Monotonic,
-    ) -> Result<Option<Registration>, ErrorCode> {
+    ) -> Result<Option<LastRegistration>, ErrorCode> {
         match self.call_active(deadline, |_| PeerRequest::DescribeRegistration(node_id)).await {
             Ok(PeerResponse::Registration(registration)) => registration,
             Ok(_) => Err(ErrorCode::UnknownServerError),
-            Err(ErrorCode::UnsupportedVersion) => Ok(None),
+            Err(ErrorCode::UnsupportedVersion) => Ok(Some(LastRegistration::unknown())),
             Err(error) => Err(error),
         }
     }
@@ -309,15 +309,10 @@ async fn live<L: ControllerChannel>(options: LifecycleOptions, link: Arc<L>, sha
 }
 
 /// Has each directory find out whether it is an old copy, before the registration outdates the evidence.
-async fn prepare_registration(options: &LifecycleOptions, last: Option<Registration>) {
+async fn prepare_registration(options: &LifecycleOptions, last: Option<LastRegistration>) {
     let incarnation = options.registration.incarnation;
     in_each_directory(options, move |directory| {
-        let last = last.as_ref().map(|last| LastRegistration {
-            broker_epoch: last.broker_epoch,
-            incarnation: last.incarnation,
-            has_directory: last.directories.contains(&directory.directory_id()),
-        });
-        directory.prepare_registration_blocking(incarnation, last)
+        directory.prepare_registration_blocking(incarnation, last.as_ref())
     })
     .await;
 }

@@ -13,12 +13,13 @@ use crate::membership;
 use crate::peer::build::TAKEOVER;
 use crate::peer::frame::{Hello, Introduction};
 use crate::peer::message::{
-    FormQuery, FormResponse, PeerRequest, PeerResponse, Registration, Submission, TakeoverState,
+    FormQuery, FormResponse, PeerRequest, PeerResponse, Submission, TakeoverState,
 };
 use crate::peer::presence::{PeerSession, Taken};
 use crate::peer::{Build, Kind, PeerService, Welcome, serve_peer};
 use crate::raft::appending::append_entries;
 use crate::raft::types::{MemberNode, Metrics};
+use ottla_log::LastRegistration;
 use ottla_net::transport::{BoxStream, HostPort};
 use ottla_types::{DirectoryId, ErrorCode, NodeId};
 
@@ -254,11 +255,11 @@ impl Controller {
     }
 
     /// Returns a broker's last registration, if this node is the active controller.
-    async fn registration(&self, node_id: NodeId) -> Result<Option<Registration>, ErrorCode> {
+    async fn registration(&self, node_id: NodeId) -> Result<Option<LastRegistration>, ErrorCode> {
         // A registration that an earlier process has left in the queue is decided first.
         let decided = self.submit_here(Command::Tick, None, None, REGISTRATION_PATIENCE).await;
         decided.map_err(|_| ErrorCode::NotController)?;
-        Ok(self.metadata.image().broker(node_id).map(|broker| Registration {
+        Ok(self.metadata.image().broker(node_id).map(|broker| LastRegistration {
             broker_epoch: broker.broker_epoch,
             incarnation: broker.incarnation,
             directories: broker.directories.clone(),

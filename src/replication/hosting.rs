@@ -216,6 +216,7 @@ impl Replicas {
                 || self.online_directories().any(had_more))
         {
             chosen.1.set_stand_in(true).await?;
+            ottla_types::reached!("replication: a copy of a log becomes a stand-in");
         }
         for (directory, _) in found {
             tracing::warn!(
@@ -372,10 +373,20 @@ impl Replicas {
             for log in logs.filter(|log| log.topic_id() != METADATA_TOPIC_ID) {
                 let name = log.topic_partition();
                 if !is_known(&log) {
+                    ottla_types::reached!("replication: a stray log is set aside");
                     directory.mark_stray(name, given_up_by(&image, &log)).await?;
                 }
             }
-            if self.hosted.read().values().all(|it| matches!(it, Hosted::Online(_))) {
+        }
+        Ok(())
+    }
+
+    /// Lets old copies of directories pass for the originals, unless a replica has no log yet. Call it once the
+    /// applied metadata is newer than this node's registration.
+    pub async fn forget_old_copies(&self) -> Result<(), StorageError> {
+        let _assigning = self.assigning.lock().await;
+        if self.hosted.read().values().all(|it| matches!(it, Hosted::Online(_))) {
+            for directory in self.online_directories() {
                 directory.forget_old_copy().await?;
             }
         }

@@ -59,6 +59,9 @@ impl IntoService {
         if let Err(error) = self.replicas.set_strays_aside().await {
             tracing::warn!(%error, "a stray log could not be set aside");
         }
+        if let Err(error) = self.replicas.forget_old_copies().await {
+            tracing::warn!(%error, "the next start will take a directory for an old copy again");
+        }
         // No new replica may come to a cordoned directory once the broker is in service.
         self.cordons.are_known().await;
         self.lifecycle.logs_loaded();

@@ -90,7 +90,7 @@ impl PeerClient {
         request: &PeerRequest,
         patience: Duration,
     ) -> Result<PeerResponse, PeerError> {
-        self.call_whom(request, patience).await.map(|(_, response)| response)
+        self.within(patience, self.connection().call(request)).await
     }
 
     /// Does the same as [`Self::call`], and also returns who has answered.
@@ -101,15 +101,20 @@ impl PeerClient {
     ) -> Result<(Identity, PeerResponse), PeerError> {
         let connection = self.connection();
         let call = async { Ok((connection.who().await?, connection.call(request).await?)) };
-        tokio::time::timeout(patience, call)
-            .await
-            .unwrap_or_else(|_| Err(PeerError::TimedOut { target: self.target.to_string() }))
+        self.within(patience, call).await
     }
 
     /// Returns who the peer is.
     pub async fn who(&self, patience: Duration) -> Result<Identity, PeerError> {
-        let connection = self.connection();
-        tokio::time::timeout(patience, connection.who())
+        self.within(patience, self.connection().who()).await
+    }
+
+    async fn within<T>(
+        &self,
+        patience: Duration,
+        call: impl Future<Output = Result<T, PeerError>>,
+    ) -> Result<T, PeerError> {
+        tokio::time::timeout(patience, call)
             .await
             .unwrap_or_else(|_| Err(PeerError::TimedOut { target: self.target.to_string() }))
     }

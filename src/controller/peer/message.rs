@@ -19,6 +19,7 @@ use crate::kafka_metadata::{KafkaPosition, KafkaVoter};
 use crate::machine::{Command, ControllerRefusal, Reply};
 use crate::quorum_info::QuorumInfo;
 use crate::raft::types::{LogMarks, MemberNode, TypeConfig};
+use ottla_log::LastRegistration;
 use ottla_types::text::client_name;
 use ottla_types::{
     BrokerEpoch, DirectoryId, ErrorCode, IncarnationId, NodeId, Offset, TimestampMs,
@@ -114,15 +115,7 @@ pub enum PeerResponse {
     AgreedTime(Result<Option<TimestampMs>, ErrorCode>),
     Log(LogMarks),
     /// None if the broker is not registered.
-    Registration(Result<Option<Registration>, ErrorCode>),
-}
-
-/// What a broker's registration says about the process and its disks.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Registration {
-    pub broker_epoch: BrokerEpoch,
-    pub incarnation: IncarnationId,
-    pub directories: Vec<DirectoryId>,
+    Registration(Result<Option<LastRegistration>, ErrorCode>),
 }
 
 /// What a node has of Kafka's metadata.

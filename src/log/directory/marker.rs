@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use crate::error::StorageError;
 use crate::log_ends::{self, LogEnds};
-use crate::stored::format::{RunningMarker, from_bytes, to_bytes};
+use crate::stored::format::{RunningMarker, from_checked_bytes, to_checked_bytes};
 use ottla_storage::{Disk, OpenMode, Origin};
 use ottla_types::{BrokerEpoch, DirectoryId, Offset, TopicIdPartition};
 
@@ -194,13 +194,15 @@ impl Markers {
     fn raise_stamp(&self) -> io::Result<i64> {
         let file = self.disk.open(&self.directory.join(RUNNING), OpenMode::Write)?;
         let size_bytes = usize::try_from(file.size_bytes()?).map_err(io::Error::other)?;
-        let marker = decode(&file.read_vec_at(size_bytes, 0)?).ok_or(io::ErrorKind::InvalidData)?;
+        let content = file.read_vec_at(size_bytes, 0)?;
+        let marker: RunningMarker =
+            from_checked_bytes(&content).ok_or(io::ErrorKind::InvalidData)?;
         if marker.stamp != self.last_stamp().unwrap_or(0) {
             return Err(io::Error::other("the stamp is gone, or the directory was rolled back"));
         }
         let stamp = marker.stamp.wrapping_add(1);
         // In place, so that the file keeps its origin. It never gets shorter.
-        file.write_at(&[IoSlice::new(&encode(&RunningMarker { stamp, ..marker }))], 0)?;
+        file.write_at(&[IoSlice::new(&to_checked_bytes(&RunningMarker { stamp, ..marker }))], 0)?;
         self.keep_stamp(stamp).map(|()| stamp)
     }
 
@@ -252,7 +254,7 @@ impl Markers {
                 born: number(origin.born),
                 stamp,
             };
-            Ok(encode(&marker))
+            Ok(to_checked_bytes(&marker))
         };
         let path = self.directory.join(RUNNING);
         let written = self.disk.write_atomic_with(&path, &content);
@@ -284,7 +286,7 @@ impl Markers {
         let content = self.disk.read(&self.directory.join(RUNNING)).ok()?;
         // An unreadable marker proves nothing, and no clean shutdown either.
         let damaged = RunningMarker { broker_epoch: -1, ..RunningMarker::default() };
-        (content.len() >= size_of::<u32>()).then(|| decode(&content).unwrap_or(damaged))
+        (content.len() >= size_of::<u32>()).then(|| from_checked_bytes(&content).unwrap_or(damaged))
     }
 
     fn read_clean(&self) -> Option<BrokerEpoch> {
@@ -302,18 +304,6 @@ impl Markers {
         }
         self.disk.sync_dir(&self.directory).map_err(StorageError::io("sync", &self.directory))
     }
-}
-
-fn encode(marker: &RunningMarker) -> Vec<u8> {
-    let mut content = to_bytes(marker);
-    content.extend_from_slice(&crc32c::crc32c(&content).to_be_bytes());
-    content
-}
-
-fn decode(content: &[u8]) -> Option<RunningMarker> {
-    let (message, crc) = content.split_last_chunk::<4>()?;
-    let is_whole = crc32c::crc32c(message) == u32::from_be_bytes(*crc);
-    is_whole.then(|| from_bytes(message).ok()).flatten()
 }
 
 /// Kafka's clean-shutdown marker, byte for byte.

@@ -4,62 +4,58 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::LogDirectory;
 use crate::directory::marker::{PreviousRun, REGISTRATION};
 use crate::error::StorageError;
 use crate::known::names::METADATA_TOPIC;
+use crate::stored::format::{RegistrationAttempt, from_checked_bytes, to_checked_bytes};
 use ottla_storage::offload;
-use ottla_types::{BrokerEpoch, IncarnationId};
+use ottla_types::{BrokerEpoch, DirectoryId, IncarnationId};
 
-/// A broker's last registration, as the active controller has it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// The request of a process may be carried out after later processes have made theirs.
+const MOST_INCARNATIONS: usize = 32;
+
+/// Not [`BrokerEpoch::NONE`], which says that the broker has never registered.
+const UNKNOWN: BrokerEpoch = BrokerEpoch(-2);
+
+/// A broker's last registration, as the active controller has it. Peers send it to each other.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastRegistration {
     pub broker_epoch: BrokerEpoch,
     pub incarnation: IncarnationId,
-    /// True if it lists the directory in question.
-    pub has_directory: bool,
+    pub directories: Vec<DirectoryId>,
 }
 
-/// A process that was about to register with a directory. It may have died before it learned its epoch.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Attempt {
-    /// The registration before it.
-    after: BrokerEpoch,
-    incarnation: IncarnationId,
-    /// See [`LogDirectory::is_old_copy`].
-    is_old_copy: bool,
-}
-
-impl Attempt {
-    fn text(self) -> String {
-        let fields =
-            format!("{} {} {}", self.after.0, self.incarnation.0.simple(), self.is_old_copy);
-        format!("{fields} {:08x}\n", crc32c::crc32c(fields.as_bytes()))
-    }
-
-    fn parse(content: &[u8]) -> Option<Attempt> {
-        let mut fields = str::from_utf8(content).ok()?.split(' ');
-        let after = BrokerEpoch(fields.next()?.parse().ok()?);
-        let incarnation = IncarnationId(Uuid::try_parse(fields.next()?).ok()?);
-        let is_old_copy = fields.next()?.parse().ok()?;
-        Some(Attempt { after, incarnation, is_old_copy })
-            .filter(|it| it.text().as_bytes() == content)
+impl LastRegistration {
+    /// Stands for the answer of a controller of 0.3.0, which cannot be asked.
+    pub fn unknown() -> Self {
+        Self {
+            broker_epoch: UNKNOWN,
+            incarnation: IncarnationId(Uuid::nil()),
+            directories: Vec::new(),
+        }
     }
 }
 
 /// True if the broker has run with another copy of the directory since this one was last used.
-fn is_old(attempt: Option<Attempt>, run: PreviousRun, last: LastRegistration) -> bool {
-    let is_later = match (attempt, run) {
-        (Some(it), _) => last.broker_epoch > it.after && last.incarnation != it.incarnation,
+fn is_old(
+    attempt: Option<&RegistrationAttempt>,
+    run: PreviousRun,
+    last: &LastRegistration,
+) -> bool {
+    let of_run = run.known_epoch().filter(|epoch| *epoch != BrokerEpoch::NONE);
+    let known = match attempt.map(|it| BrokerEpoch(it.after)) {
+        Some(UNKNOWN) => of_run,
+        Some(after) => Some(after),
         // Releases up to 0.3.0 note no attempts.
-        (None, PreviousRun::Clean { broker_epoch }) => {
-            broker_epoch != BrokerEpoch::NONE && last.broker_epoch > broker_epoch
-        }
-        (None, _) => false,
+        None => of_run.filter(|_| matches!(run, PreviousRun::Clean { .. })),
     };
-    is_later && last.has_directory && run.known_epoch() != Some(last.broker_epoch)
+    let is_own = attempt.is_some_and(|it| it.incarnations.contains(&last.incarnation.0))
+        || of_run == Some(last.broker_epoch);
+    !is_own && known.is_some_and(|known| last.broker_epoch > known)
 }
 
 impl LogDirectory {
@@ -68,27 +64,38 @@ impl LogDirectory {
     pub fn prepare_registration_blocking(
         &self,
         incarnation: IncarnationId,
-        last: Option<LastRegistration>,
+        last: Option<&LastRegistration>,
     ) -> Result<(), StorageError> {
         let noted = self.last_attempt();
-        let after = last.map_or(BrokerEpoch::NONE, |last| last.broker_epoch);
-        if noted.is_some_and(|it| (it.after, it.incarnation) == (after, incarnation))
+        let after = match (last.map_or(BrokerEpoch::NONE, |last| last.broker_epoch), &noted) {
+            (UNKNOWN, Some(noted)) => noted.after,
+            (after, _) => after.0,
+        };
+        if noted
+            .as_ref()
+            .is_some_and(|it| it.after == after && it.incarnations.contains(&incarnation.0))
             || last.is_some_and(|last| last.incarnation == incarnation)
         {
             return Ok(());
         }
-        let is_found = last.is_some_and(|last| is_old(noted, self.previous_run, last));
-        let is_old_copy = is_found || noted.is_some_and(|it| it.is_old_copy);
+        let last = last.filter(|last| last.directories.contains(&self.directory_id()));
+        let is_found = last.is_some_and(|last| is_old(noted.as_ref(), self.previous_run, last));
+        let is_old_copy = is_found || noted.as_ref().is_some_and(|it| it.is_old_copy);
         self.is_old_copy.store(is_old_copy, Ordering::Release);
         let marked = if is_found { self.make_logs_stand_ins() } else { Ok(()) };
-        let attempt = Attempt { after, incarnation, is_old_copy };
-        let Err(error) = marked.and_then(|()| self.note_attempt(attempt)) else { return Ok(()) };
+        let earlier =
+            noted.into_iter().flat_map(|it| it.incarnations).filter(|it| *it != incarnation.0);
+        let incarnations =
+            [incarnation.0].into_iter().chain(earlier).take(MOST_INCARNATIONS).collect();
+        let attempt = RegistrationAttempt { after, incarnations, is_old_copy };
+        let Err(error) = marked.and_then(|()| self.note_attempt(&attempt)) else { return Ok(()) };
         let (disk, path) = (&*self.shared.disk, self.shared.path.join(REGISTRATION));
         if is_old_copy {
             self.shared.go_offline(&error.to_string());
         } else if disk.exists(&path) {
             // With the earlier attempt, the next run could take the directory for an old copy.
-            disk.remove_file(&path).map_err(StorageError::io("remove", &path))?;
+            let removed = disk.remove_file(&path).and_then(|()| disk.sync_dir(&self.shared.path));
+            removed.map_err(StorageError::io("remove", &path))?;
         }
         Err(error)
     }
@@ -105,7 +112,9 @@ impl LogDirectory {
         }
         let directory = Arc::clone(self);
         let job = move || match directory.last_attempt() {
-            Some(attempt) => directory.note_attempt(Attempt { is_old_copy: false, ..attempt }),
+            Some(attempt) => {
+                directory.note_attempt(&RegistrationAttempt { is_old_copy: false, ..attempt })
+            }
             None => Ok(()),
         };
         offload(&*self.shared.offload, job).await?
@@ -125,14 +134,14 @@ impl LogDirectory {
             .try_for_each(|log| log.set_stand_in_blocking(true))
     }
 
-    fn last_attempt(&self) -> Option<Attempt> {
+    fn last_attempt(&self) -> Option<RegistrationAttempt> {
         let (disk, path) = (&*self.shared.disk, self.shared.path.join(REGISTRATION));
-        Attempt::parse(&disk.exists(&path).then(|| disk.read(&path).ok())??)
+        from_checked_bytes(&disk.exists(&path).then(|| disk.read(&path).ok())??)
     }
 
-    fn note_attempt(&self, attempt: Attempt) -> Result<(), StorageError> {
+    fn note_attempt(&self, attempt: &RegistrationAttempt) -> Result<(), StorageError> {
         let path = self.shared.path.join(REGISTRATION);
-        let written = self.shared.disk.write_atomic(&path, attempt.text().as_bytes());
+        let written = self.shared.disk.write_atomic(&path, &to_checked_bytes(attempt));
         written.map_err(StorageError::io("write", &path))
     }
 }

@@ -51,6 +51,20 @@ pub fn from_bytes<M: Message>(bytes: &[u8]) -> Result<M, FormatError> {
     Ok(message)
 }
 
+/// Encodes a message as the whole content of a file, with a CRC-32C behind it.
+pub(crate) fn to_checked_bytes<M: Message>(message: &M) -> Vec<u8> {
+    let mut content = to_bytes(message);
+    content.extend_from_slice(&crc32c::crc32c(&content).to_be_bytes());
+    content
+}
+
+/// Decodes what [`to_checked_bytes`] has made; `None` if it is damaged.
+pub(crate) fn from_checked_bytes<M: Message>(content: &[u8]) -> Option<M> {
+    let (message, crc) = content.split_last_chunk::<4>()?;
+    let is_whole = crc32c::crc32c(message) == u32::from_be_bytes(*crc);
+    is_whole.then(|| from_bytes(message).ok()).flatten()
+}
+
 ottla_protocol::message! {
     /// The partition that a log belongs to.
     pub message Identity (flexible 0) {
@@ -271,6 +285,16 @@ ottla_protocol::message! {
         born: i64 [0.., tag 1];
         /// Rises while the directory is open, so that an older marker is recognised; 0 if there is none.
         stamp: i64 [0.., tag 2];
+    }
+
+    /// A process that was about to register with a directory. It may have died before it learned its epoch.
+    pub message RegistrationAttempt (flexible 0) {
+        /// The broker epoch of the registration before it; -1 if there was none, -2 if it is unknown.
+        after: i64 [0..];
+        /// Its id, then those of the processes before it.
+        incarnations: Vec<Uuid> [0..];
+        /// True while the directory is an old copy that may lack the logs of later replicas.
+        is_old_copy: bool [0..];
     }
 }
 

@@ -187,27 +187,28 @@ fn rule_unclean_a_rollback_of_the_last_append_is_noticed() {
 #[test]
 fn rule_unclean_the_logs_of_an_old_copy_are_stand_ins() {
     let process = |number| IncarnationId(uuid::Uuid::from_u128(number));
-    let last = |epoch, number, has_directory| LastRegistration {
-        broker_epoch: BrokerEpoch(epoch),
-        incarnation: process(number),
-        has_directory,
-    };
     // Process 2 has asked to register after epoch 5, unless it ran 0.3.0, and may have learned of epoch 8.
     for (what, has_attempt, has_learned, registered, is_old) in [
-        ("its own registration", true, true, last(8, 2, true), false),
-        ("one that it did not learn of", true, false, last(8, 2, true), false),
-        ("the one before it", true, false, last(5, 1, true), false),
-        ("a later run", true, true, last(9, 3, true), true),
-        ("a later run after an unknown epoch", true, false, last(9, 3, true), true),
-        ("a later run without this disk", true, true, last(9, 3, false), false),
-        ("a run of 0.3.0 on this disk", true, true, last(8, 3, true), false),
-        ("0.3.0's own registration", false, true, last(8, 2, true), false),
-        ("a run after that of 0.3.0", false, true, last(9, 3, true), true),
+        ("its own registration", true, true, (8, 2, true), false),
+        ("one that it did not learn of", true, false, (8, 2, true), false),
+        ("the one before it", true, false, (5, 1, true), false),
+        ("a later run", true, true, (9, 3, true), true),
+        ("a later run after an unknown epoch", true, false, (9, 3, true), true),
+        ("a later run without this disk", true, true, (9, 3, false), false),
+        ("a run of 0.3.0 on this disk", true, true, (8, 3, true), false),
+        ("0.3.0's own registration", false, true, (8, 2, true), false),
+        ("a run after that of 0.3.0", false, true, (9, 3, true), true),
     ] {
         let world = World::new();
         let (directory, _log) = one_log(&world);
+        let directory_id = directory.directory_id();
+        let last = |(epoch, number, has_directory): (i64, u128, bool)| LastRegistration {
+            broker_epoch: BrokerEpoch(epoch),
+            incarnation: process(number),
+            directories: has_directory.then_some(directory_id).into_iter().collect(),
+        };
         if has_attempt {
-            directory.prepare_registration_blocking(process(2), Some(last(5, 1, true))).unwrap();
+            directory.prepare_registration_blocking(process(2), Some(&last((5, 1, true)))).unwrap();
         }
         if has_learned {
             directory.set_broker_epoch(BrokerEpoch(8)).unwrap();
@@ -217,12 +218,52 @@ fn rule_unclean_the_logs_of_an_old_copy_are_stand_ins() {
         let mut world = world.kill();
         for number in [10, 11] {
             let directory = world.open();
-            directory.prepare_registration_blocking(process(number), Some(registered)).unwrap();
+            directory
+                .prepare_registration_blocking(process(number), Some(&last(registered)))
+                .unwrap();
             assert_eq!(directory.logs()[0].is_stand_in(), is_old, "{what}");
             assert_eq!(directory.is_old_copy(), is_old, "{what}");
             world = world.kill();
         }
     }
+}
+
+#[test]
+fn rule_unclean_a_registration_of_an_earlier_process_here_makes_no_old_copy() {
+    let process = |number| IncarnationId(uuid::Uuid::from_u128(number));
+    // Each process dies before it learns an epoch. What it is told: the last registration's epoch and process.
+    let late_request = [Some((5, 100)), Some((5, 100)), Some((6, 0))];
+    let controller_of_0_3_0 = [None, None, Some((5, 100))];
+    for answers in [late_request, controller_of_0_3_0] {
+        let mut world = World::new();
+        drop(one_log(&world));
+        for (number, answer) in (0..).zip(answers) {
+            world = world.kill();
+            let directory = world.open();
+            let last = answer.map(|(epoch, number)| LastRegistration {
+                broker_epoch: BrokerEpoch(epoch),
+                incarnation: process(number),
+                directories: vec![directory.directory_id()],
+            });
+            let last = last.unwrap_or_else(LastRegistration::unknown);
+            directory.prepare_registration_blocking(process(number), Some(&last)).unwrap();
+            assert!(!directory.is_old_copy(), "{answers:?}, process {number}");
+        }
+    }
+}
+
+#[test]
+fn rule_unclean_a_copy_from_the_first_run_is_old_without_its_markers_too() {
+    let process = |number| IncarnationId(uuid::Uuid::from_u128(number));
+    let world = World::new();
+    let (directory, _log) = one_log(&world);
+    directory.prepare_registration_blocking(process(1), None).unwrap();
+    let directory = world.kill().open();
+    let directories = vec![directory.directory_id()];
+    let last =
+        LastRegistration { broker_epoch: BrokerEpoch(2), incarnation: process(2), directories };
+    directory.prepare_registration_blocking(process(3), Some(&last)).unwrap();
+    assert!(directory.is_old_copy());
 }
 
 /// Without a stamp in the machine's memory, nothing tells a restart from a rollback.
