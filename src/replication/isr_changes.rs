@@ -45,6 +45,7 @@ pub(super) async fn put(
         if !partition.on_isr_response(&proposal, response) {
             return;
         }
+        ottla_types::reached!("replication: an isr change is proposed again");
         tokio::time::sleep(backoff.next_pause()).await;
     }
 }

@@ -70,6 +70,7 @@ impl Replicas {
             for listed in topic.partitions.iter().filter(|listed| listed.error_code == 0) {
                 let name = TopicPartition::new(&*topic.name, listed.partition_index);
                 if let Some(partition) = followers.get(&name) {
+                    ottla_types::reached!("replication: a full disk learns the leader's log start");
                     partition.follow_far_log_start(Offset(listed.offset)).await;
                     starts.insert(name, Offset(listed.offset));
                 }

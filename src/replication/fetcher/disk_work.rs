@@ -102,6 +102,7 @@ impl DiskWork {
     pub(super) fn sync(&mut self, partition: Arc<Partition>) {
         self.hold(partition.topic_partition().clone(), async move {
             if partition.sync().await.is_err() {
+                ottla_types::reached!("replication: a follower's sync fails");
                 tokio::time::sleep(SYNC_PAUSE).await;
             }
         });
@@ -128,6 +129,7 @@ impl DiskWork {
 
     /// See [`Partition::begin_with`].
     pub(super) fn begin_with(&mut self, partition: &Arc<Partition>, first: FirstRecords) {
+        ottla_types::reached!("replication: a follower's first batch spans its log start");
         let partition = Arc::clone(partition);
         self.hold(partition.topic_partition().clone(), async move {
             partition.begin_with(first).await;

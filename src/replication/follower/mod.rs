@@ -110,6 +110,9 @@ pub struct FollowerState {
     in_flight: Option<FetchParams>,
     failures: u32,
     not_before: Monotonic,
+    /// That of the last response.
+    leader_high_watermark: Option<Offset>,
+    has_caught_up: bool,
 }
 
 impl FollowerState {
@@ -122,6 +125,8 @@ impl FollowerState {
             in_flight: None,
             failures: 0,
             not_before: Monotonic::default(),
+            leader_high_watermark: None,
+            has_caught_up: false,
         }
     }
 
@@ -150,6 +155,11 @@ impl FollowerState {
         };
         self.in_flight = Some(params);
         Some(params)
+    }
+
+    /// True if the last fetch may have made the leader's high watermark wait for this replica (rule `watermark`).
+    pub(crate) fn has_caught_up(&self) -> bool {
+        self.has_caught_up
     }
 
     /// True if the follower could fetch now.
@@ -203,15 +213,21 @@ impl FollowerState {
         }
         self.in_flight = None;
         if !self.describes(params, log) {
+            ottla_types::reached!("replication: a stale fetch response is dropped");
             return Step::Stale;
         }
         match (response.error, response.diverging) {
             (ErrorCode::None, Some(leader_end)) => {
+                ottla_types::reached!("replication: a follower's log has diverged");
                 let ours = our_end_of(leader_end.epoch);
                 self.cut(truncation_point(leader_end, ours, log.end), log)
             }
             (ErrorCode::None, None) => {
                 self.failures = 0;
+                let before = self.leader_high_watermark.replace(response.high_watermark);
+                // A high watermark that waits for this replica stands still.
+                let is_awaited = self.has_caught_up && before == Some(response.high_watermark);
+                self.has_caught_up = is_awaited || before.is_some_and(|before| log.end >= before);
                 Step::Append {
                     high_watermark: response.high_watermark,
                     log_start: response.log_start,
@@ -238,6 +254,7 @@ impl FollowerState {
     pub(super) fn drop_uncompared(&mut self, step: Step, log: LogView, committed: Offset) -> Step {
         let is_doubtful = committed < log.end && log.latest_epoch != self.leader_epoch;
         if is_doubtful && matches!(step, Step::Append { log_start, .. } if log_start >= log.end) {
+            ottla_types::reached!("replication: a follower drops an uncompared tail");
             return self.cut_at(Cut::FullyAndStartAt(log.end));
         }
         step

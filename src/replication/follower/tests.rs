@@ -56,6 +56,26 @@ fn follower_fetches_at_log_end_with_last_epoch_one_at_a_time() {
 }
 
 #[test]
+fn rule_watermark_follower_knows_when_the_leader_may_wait_for_it() {
+    let mut follower = FollowerState::new(LEADER, LeaderEpoch(5));
+    for (log_end, high_watermark, has_caught_up) in [
+        (0, 50, false),
+        (30, 60, false),
+        (60, 70, true),
+        (70, 900, true),
+        (200, 900, true),
+        (300, 950, false),
+    ] {
+        let log = log(0, log_end, 5);
+        let params = follower.next_fetch(log, ms(0)).unwrap();
+        let response =
+            FollowerFetchResponse { high_watermark: Offset(high_watermark), ..records() };
+        follower.on_response(&params, response, log, no_lookup, ms(0));
+        assert_eq!(follower.has_caught_up(), has_caught_up, "at {log_end}");
+    }
+}
+
+#[test]
 fn follower_without_leader_does_not_fetch() {
     let mut follower = FollowerState::new(None, LeaderEpoch(5));
     assert_eq!(follower.next_fetch(log(0, 0, -1), ms(0)), None);

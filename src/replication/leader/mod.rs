@@ -361,6 +361,7 @@ impl LeaderState {
             Err(ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted) => {
                 self.isr = IsrState::Committed { isr: self.isr.committed().clone() };
                 self.no_expand_before = around.now.plus(PAUSE_AFTER_REFUSAL);
+                ottla_types::reached!("replication: a refused isr change is withdrawn");
                 ProposalOutcome::Reverted
             }
             Err(
@@ -399,10 +400,7 @@ impl LeaderState {
             return None;
         }
         let held_back_by = |(node, progress): (&NodeId, &FollowerProgress)| {
-            let counts = self.isr.maximal_contains(*node)
-                || (progress.is_caught_up(around.log_end, around.now, self.lag_max)
-                    && self.is_eligible(*node, around.standings));
-            counts.then(|| progress.log_end())
+            self.counts(*node, progress, around).then(|| progress.log_end())
         };
         let lowest = self.followers.iter().filter_map(held_back_by).min();
         let candidate = lowest.map_or(around.log_end, |lowest| lowest.min(around.log_end));
@@ -410,6 +408,17 @@ impl LeaderState {
             self.high_watermark = candidate;
             candidate
         })
+    }
+
+    /// True if the high watermark waits for that follower.
+    pub(crate) fn waits_for(&self, node: NodeId, around: Circumstances<'_>) -> bool {
+        self.followers.get(&node).is_some_and(|progress| self.counts(node, progress, around))
+    }
+
+    fn counts(&self, node: NodeId, progress: &FollowerProgress, around: Circumstances<'_>) -> bool {
+        self.isr.maximal_contains(node)
+            || (progress.is_caught_up(around.log_end, around.now, self.lag_max)
+                && self.is_eligible(node, around.standings))
     }
 
     /// The number of replicas that a reassignment adds.

@@ -84,7 +84,8 @@ impl Partition {
 
     /// The time for which this replica gets nothing, as it is throttled and behind.
     pub(crate) fn catch_up_throttle_time(&self) -> Option<Duration> {
-        (!self.is_in_sync()).then(|| self.throttle_time(Side::GETTING)).flatten()
+        let time = (!self.is_in_sync()).then(|| self.throttle_time(Side::GETTING)).flatten();
+        time.filter(|_| self.with_follower(|state, _| state.has_caught_up()) != Some(true))
     }
 
     /// True if the replica could fetch now.
@@ -293,6 +294,7 @@ impl Partition {
         if offset < high_watermark {
             // After an unclean election, a leader's start on an old disk, or a takeover without this broker.
             self.log().set_aside_from(offset).await?;
+            ottla_types::reached!("replication: a follower truncates committed records");
             tracing::warn!(
                 partition = %self.topic_partition,
                 "the leader lacks the committed records from {offset} up to {high_watermark}: they are lost \

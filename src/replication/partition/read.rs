@@ -291,10 +291,12 @@ impl Partition {
         }
     }
 
-    /// True if a replica that is behind gets nothing now, as this one is throttled.
+    /// True if a replica that is behind gets nothing now, as this one is throttled. One that the high
+    /// watermark waits for goes on: else the producers would be throttled.
     fn holds_back(&self, reader: &Reader) -> bool {
         let Reader::Follower { node, .. } = reader else { return false };
-        self.throttle_time(Side::SENDING).is_some() && self.is_behind(*node)
+        self.throttle_time(Side::SENDING).is_some()
+            && self.with_leader(|leader, around| leader.waits_for(*node, around)) == Ok(false)
     }
 
     /// True if this node leads, and that replica is not in the ISR.

@@ -207,6 +207,7 @@ impl Partition {
     ) {
         let _changing = self.changing.lock().await;
         if !self.is_to_restore(leader_epoch) {
+            ottla_types::reached!("replication: a restore from remote storage is obsolete");
             return;
         }
         let log = self.log();
@@ -224,8 +225,14 @@ impl Partition {
         }
         let now = self.node.clock.monotonic();
         let end = |state: &mut FollowerState, _| match begun {
-            Some(Ok(())) => state.restored(leader_epoch),
-            Some(Err(_)) | None => state.failed(now),
+            Some(Ok(())) => {
+                ottla_types::reached!("replication: a follower is restored from remote storage");
+                state.restored(leader_epoch)
+            }
+            Some(Err(_)) | None => {
+                ottla_types::reached!("replication: a restore from remote storage fails");
+                state.failed(now)
+            }
         };
         self.with_follower(end).unwrap_or_default();
     }

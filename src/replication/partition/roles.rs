@@ -49,7 +49,10 @@ impl Partition {
         if leads && self.prepare_to_lead(&registration) {
             match self.log().assign_epoch(registration.assignment.leader_epoch).await {
                 Ok(()) => self.lead(&registration),
-                Err(error) => self.fail(&error.to_string()),
+                Err(error) => {
+                    ottla_types::reached!("replication: a new leader cannot store its epoch");
+                    self.fail(&error.to_string())
+                }
             }
         } else if !leads {
             self.follow(&registration);
@@ -119,6 +122,7 @@ impl Partition {
         if assignment.leader_epoch < standing.leader_epoch
             || assignment.partition_epoch < standing.partition_epoch
         {
+            ottla_types::reached!("replication: a follower ignores stale metadata");
             return;
         }
         match &standing.role {

@@ -40,11 +40,13 @@ impl Partition {
             last_fetched_epoch != params.leader_epoch && last_fetched_epoch != LeaderEpoch::NONE;
         let cut = match (response.error, response.diverging, leaders_start) {
             (ErrorCode::None, Some(leaders), _) => {
+                ottla_types::reached!("replication: a follower on a full disk has diverged");
                 let to = truncation_point(leaders, log.end_offset_for_epoch(leaders.epoch), end);
                 if to < params.log_start { Cut::FullyAndStartAt(to) } else { Cut::To(to) }
             }
             // The leader has forgotten the epochs below its start, so it could not report a divergence.
             (ErrorCode::None, None, _) if response.log_start >= end && is_of_former_leader => {
+                ottla_types::reached!("replication: a full disk drops an uncompared tail");
                 Cut::FullyAndStartAt(end)
             }
             (ErrorCode::None, None, _) => {
@@ -55,6 +57,7 @@ impl Partition {
                 return;
             }
             (ErrorCode::OffsetOutOfRange, _, Some(start)) if start > end => {
+                ottla_types::reached!("replication: a full disk is behind the leader's start");
                 Cut::FullyAndStartAt(start)
             }
             _ => return,

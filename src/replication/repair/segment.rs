@@ -50,12 +50,18 @@ impl Repairer {
             Err(failure) => return failure.into(),
         };
         match check.conclude() {
-            None => return MendOutcome::NotYet("it changed meanwhile".to_owned()),
+            None => {
+                ottla_types::reached!("replication: a segment changes during its repair");
+                return MendOutcome::NotYet("it changed meanwhile".to_owned());
+            }
             Some(findings) if findings.is_empty() => return MendOutcome::Sound,
             Some(_) => {}
         }
         match self.exchange(partition, check, base).await {
-            Ok(fetched_bytes) => MendOutcome::Mended { fetched_bytes },
+            Ok(fetched_bytes) => {
+                ottla_types::reached!("replication: a damaged segment is repaired");
+                MendOutcome::Mended { fetched_bytes }
+            }
             Err(failure) => failure.into(),
         }
     }
@@ -74,6 +80,7 @@ impl Repairer {
         drop(check);
         let mut reasons = Vec::new();
         for source in sources {
+            ottla_types::reached!("replication: a compacted log is repaired from one replica");
             match self.take_whole(partition, base, source).await {
                 Err(Failure::NoSource(more)) => reasons.extend(more),
                 done => return done,
@@ -169,7 +176,10 @@ impl Repairer {
             (mending, missing) = (back, reached);
             match failed {
                 None => return Ok(mending),
-                Some(reason) => reasons.push(format!("broker {node}: {reason}")),
+                Some(reason) => {
+                    ottla_types::reached!("replication: a repair's source fails or is unfit");
+                    reasons.push(format!("broker {node}: {reason}"))
+                }
             }
         }
         let what = range(missing, to);

@@ -555,46 +555,34 @@ impl Cluster {
 
     /// Gives `orders` other replicas, all in sync, and publishes that.
     pub(super) fn reassign(&self, replicas: &[i32]) {
-        let (topic_id, known) = {
-            let image = self.controller.image.lock();
-            let topic = image.topic("orders").unwrap();
-            (topic.id, topic.partition(PartitionId(0)).unwrap().clone())
-        };
         let directory = |node: &i32| self.node(*node).directory.directory_id();
-        let nodes: Vec<NodeId> = replicas.iter().copied().map(NodeId).collect();
-        let state = Registered {
-            isr: nodes.clone(),
-            replicas: nodes,
-            directories: replicas.iter().map(directory).collect(),
-            partition_epoch: known.partition_epoch.next(),
-            ..(*known).clone()
-        };
-        self.controller.record(MetadataRecord::Partition {
-            topic_id,
-            partition: PartitionId(0),
-            state: Arc::new(state),
-            cause: Cause::ElectionRequested,
+        self.change_orders(|state| {
+            state.replicas = replicas.iter().copied().map(NodeId).collect();
+            state.isr.clone_from(&state.replicas);
+            state.directories = replicas.iter().map(directory).collect();
         });
         self.publish();
     }
 
     /// Changes the registration of `orders` without publishing it.
     pub(super) fn change(&self, leader: Option<i32>, isr: &[i32]) {
-        let (topic_id, known) = {
+        self.change_orders(|state| {
+            if state.leader != leader.map(NodeId) {
+                state.leader = leader.map(NodeId);
+                state.leader_epoch = state.leader_epoch.next();
+            }
+            state.isr = isr.iter().copied().map(NodeId).collect();
+        });
+    }
+
+    fn change_orders(&self, change: impl FnOnce(&mut Registered)) {
+        let (topic_id, mut state) = {
             let image = self.controller.image.lock();
             let topic = image.topic("orders").unwrap();
-            (topic.id, topic.partition(PartitionId(0)).unwrap().clone())
+            (topic.id, Registered::clone(topic.partition(PartitionId(0)).unwrap()))
         };
-        let leader = leader.map(NodeId);
-        let leader_epoch =
-            if leader == known.leader { known.leader_epoch } else { known.leader_epoch.next() };
-        let state = Registered {
-            leader,
-            leader_epoch,
-            isr: isr.iter().copied().map(NodeId).collect(),
-            partition_epoch: known.partition_epoch.next(),
-            ..(*known).clone()
-        };
+        change(&mut state);
+        state.partition_epoch = state.partition_epoch.next();
         self.controller.record(MetadataRecord::Partition {
             topic_id,
             partition: PartitionId(0),

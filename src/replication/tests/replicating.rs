@@ -268,6 +268,29 @@ async fn a_throttled_replica_catches_up_slowly_and_one_in_sync_is_not_held_back(
     }
 }
 
+#[tokio::test]
+async fn rule_watermark_throttle_does_not_hold_back_a_replica_that_producers_wait_for() {
+    let mut cluster = Cluster::with_orders(1).await;
+    cluster.configure("leader.replication.throttled.replicas", "*");
+    cluster.kill(3).await;
+    cluster.fence(3);
+    cluster.change(Some(1), &[1, 2]);
+    cluster.publish();
+    cluster.produce(1, 20, -1).await.unwrap();
+    cluster.run(3).await;
+    // Its first fetch gets everything, and uses up the bytes of many seconds.
+    let producer = || async {
+        for _ in 0..100_000 {
+            if cluster.isr() == [1, 2, 3] {
+                return;
+            }
+            cluster.produce(1, 1, -1).await.expect("nobody waits for the throttle");
+        }
+        panic!("node 3 does not join");
+    };
+    tokio::join!(producer(), producer(), producer());
+}
+
 /// Clients wait for the replicas in sync, and would wait for everything that is read and written beside these.
 #[tokio::test]
 async fn replica_catching_up_beside_in_sync_ones_uses_small_fetches() {
