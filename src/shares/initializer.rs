@@ -93,13 +93,12 @@ impl Initializer {
         change: Change,
         found_epoch: &AtomicI32,
     ) -> Result<(), ErrorCode> {
-        // No epoch fences a deletion, so a broker must stop when the group has moved on.
         if !self.groups.awaits(job) {
             return Err(ErrorCode::NotCoordinator);
         }
         let key = SharePartitionKey { group: Arc::from(&*job.group), topic_id, partition };
         let Change::Initialize(start_offset) = change else {
-            return self.state.delete(&key).await.map_err(for_clients);
+            return self.delete(&key, job.state_epoch, found_epoch).await.map_err(for_clients);
         };
         let found = self.state.summary(&key).await.map_err(for_clients)?;
         found_epoch.fetch_max(found.state_epoch.0, Ordering::Relaxed);
@@ -111,6 +110,25 @@ impl Initializer {
         } else {
             self.state.initialize(&key, job.state_epoch, start_offset).await.map_err(for_clients)
         }
+    }
+
+    /// An attempt may arrive after the next coordinator has made a new state, so the job's epoch fences it.
+    async fn delete(
+        &self,
+        key: &SharePartitionKey,
+        epoch: StateEpoch,
+        found_epoch: &AtomicI32,
+    ) -> Result<(), ErrorCode> {
+        // The group cannot raise its epoch any more.
+        if epoch.0 == i32::MAX {
+            return self.state.delete(key).await;
+        }
+        let deleted = self.state.delete_before(key, epoch).await;
+        if deleted == Err(ErrorCode::FencedStateEpoch) {
+            let found = self.state.summary(key).await?.state_epoch;
+            found_epoch.fetch_max(found.max(epoch).0, Ordering::Relaxed);
+        }
+        deleted
     }
 
     /// Tells the group, until it has noted the end or is on this broker no more.

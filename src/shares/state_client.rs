@@ -131,7 +131,24 @@ impl ShareStateClient {
     /// # Errors
     /// No coordinator answers.
     pub async fn delete(&self, key: &SharePartitionKey) -> Result<(), ErrorCode> {
-        match self.call(key, &StateOperation::Delete).await {
+        self.delete_by(key, &StateOperation::Delete).await
+    }
+
+    /// Removes the state, unless it has reached that epoch. A coordinator of release 0.3.0 removes any.
+    pub(crate) async fn delete_before(
+        &self,
+        key: &SharePartitionKey,
+        epoch: StateEpoch,
+    ) -> Result<(), ErrorCode> {
+        self.delete_by(key, &StateOperation::DeleteBefore(epoch)).await
+    }
+
+    async fn delete_by(
+        &self,
+        key: &SharePartitionKey,
+        operation: &StateOperation,
+    ) -> Result<(), ErrorCode> {
+        match self.call(key, operation).await {
             Ok(_) => Ok(()),
             // The coordinator removes the state of deleted topics by itself.
             Err(ErrorCode::UnknownTopicOrPartition) if !self.has_partition(key) => Ok(()),
@@ -238,8 +255,12 @@ async fn call_at(
             call!(WriteShareGroupStateRequest, WriteStateTopic, written(partition, write));
             Ok(StateResponse::Done)
         }
-        StateOperation::Delete => {
-            let one = DeleteStatePartition { partition };
+        StateOperation::Delete | StateOperation::DeleteBefore(_) => {
+            let state_epoch = match operation {
+                StateOperation::DeleteBefore(epoch) => epoch.0,
+                _ => 0,
+            };
+            let one = DeleteStatePartition { partition, state_epoch };
             call!(DeleteShareGroupStateRequest, DeleteStateTopic, one);
             Ok(StateResponse::Done)
         }

@@ -148,7 +148,7 @@ impl Machine for GroupMachine {
                 self.index(group);
             }
             GroupRecord::Share { group, record } => {
-                share::apply(&mut self.groups, group, record);
+                share::apply(&mut self.groups, &mut self.deleted_share_epochs, group, record);
                 self.keep_for_offsets(group);
                 self.index(group);
             }

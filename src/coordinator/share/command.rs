@@ -32,6 +32,8 @@ pub enum StateOperation {
     Write(ShareStateWrite),
     Delete,
     Summarize,
+    /// Deletes a state of an earlier epoch. So a request that comes late leaves its successor alone.
+    DeleteBefore(StateEpoch),
 }
 
 /// The response to a [`StateOperation`].

@@ -50,7 +50,12 @@ pub(super) fn decide(
             subject.read_pages(leader_epoch, state_epoch, &ids)
         }
         StateOperation::Write(write) => subject.write(write),
-        StateOperation::Delete => {
+        StateOperation::DeleteBefore(epoch)
+            if subject.state.is_some_and(|it| it.state_epoch >= epoch) =>
+        {
+            Err(ErrorCode::FencedStateEpoch.into())
+        }
+        StateOperation::Delete | StateOperation::DeleteBefore(_) => {
             subject.check_partition()?;
             let tombstone = subject.state.map(|_| ShareStateRecord::Tombstone(subject.key));
             Ok((StateResponse::Done, Vec::from_iter(tombstone)))
@@ -75,6 +80,7 @@ impl<'a> Subject<'a> {
         let batches = match continued {
             // A repetition. Kafka would begin anew, and deliver again what was accepted meanwhile.
             Some(state) if start_offset <= state.start_offset => {
+                ottla_types::reached!("shares: an initialization is repeated");
                 return Ok((StateResponse::Done, Vec::new()));
             }
             Some(state) => batches::normalized(start_offset, &state.batches.to_vec()),
@@ -149,11 +155,13 @@ impl<'a> Subject<'a> {
         require(write.state_epoch.0 >= 0, NEGATIVE_STATE_EPOCH)?;
         let state = self.state.ok_or(StateError::invalid(WRITE_UNINITIALIZED))?;
         if write.leader_epoch < state.leader_epoch {
+            ottla_types::reached!("shares: a write has a fenced leader epoch");
             return Err(ErrorCode::FencedLeaderEpoch.into());
         }
         // Kafka takes a higher epoch. But a leader has its epoch from a read, so a higher one belongs
         // to a group of the same name that was deleted. Its start offset would skip records.
         if write.state_epoch != state.state_epoch {
+            ottla_types::reached!("shares: a write has a fenced state epoch");
             return Err(ErrorCode::FencedStateEpoch.into());
         }
         self.check_partition()?;
@@ -164,6 +172,7 @@ impl<'a> Subject<'a> {
             let (state_epoch, pages) = (state.state_epoch, &self.machine.pages);
             let before = Before { key: &self.key, state_epoch, loose: &state.loose, pages };
             if before.has(&sleepers) {
+                ottla_types::reached!("shares: a write of delayed records is repeated");
                 return Ok((StateResponse::Done, records));
             }
             let (change, page_records) = before.records(*sleepers)?;

@@ -133,8 +133,11 @@ fn write(partition: &WriteStatePartition) -> Operation {
     }))
 }
 
-fn delete(_: &DeleteStatePartition) -> Operation {
-    Ok(StateOperation::Delete)
+fn delete(partition: &DeleteStatePartition) -> Operation {
+    Ok(match partition.state_epoch {
+        ..=0 => StateOperation::Delete,
+        epoch => StateOperation::DeleteBefore(StateEpoch(epoch)),
+    })
 }
 
 fn summarize(_: &ReadStateSummaryPartition) -> Operation {

@@ -23,6 +23,8 @@ message! {
     /// One partition.
     pub struct DeleteStatePartition {
         partition: i32 [0..];
+        /// Ottla's own: if it is above 0, a state of this epoch or a later one stays.
+        state_epoch: i32 [0.., tag 10_000];
     }
 
     /// The result for each partition.

@@ -89,8 +89,10 @@ pub(super) fn ended(draft: &mut Draft<'_>, request_id: RequestId, outcome: &JobO
     }
     edit.group.soft.job = None;
     edit.group.soft.compared = None;
-    // Only a higher epoch than a state's own can reset it, now or later.
-    let was_fenced = job.resets && *found_epoch >= job.state_epoch;
+    // Only a higher epoch than a state's own can reset or delete it, now or later.
+    let is_fenced = |error: &ErrorCode| *error == ErrorCode::FencedStateEpoch;
+    let was_fenced =
+        (job.resets || failed.values().any(is_fenced)) && *found_epoch >= job.state_epoch;
     if was_fenced || found_epoch.0 > edit.group.epoch {
         edit.raise_epoch_above(found_epoch.0, edit.group.metadata_hash);
     }
@@ -100,7 +102,7 @@ pub(super) fn ended(draft: &mut Draft<'_>, request_id: RequestId, outcome: &JobO
     let partitions = achieved(&edit.group.partitions, outcome, &errors);
     edit.set_partitions(&partitions);
     if was_fenced && edit.group.epoch > found_epoch.0 {
-        begin(&mut edit, job.initialize.clone(), true);
+        begin(&mut edit, job.initialize.clone(), job.resets);
         return edit.finish(draft);
     }
     if !failed.is_empty() {

@@ -46,6 +46,18 @@ fn share_partition_is_initialized_written_read_and_deleted() {
 }
 
 #[test]
+fn deletion_that_arrives_late_leaves_the_next_state_alone() {
+    let (mut bench, key) = initialized();
+    let delete = || StateOperation::DeleteBefore(StateEpoch(2));
+    bench.submit(&key, delete()).unwrap();
+    assert_eq!(bench.summary(&key), ShareStateSummary::default());
+    bench.submit(&key, initialize(2, Some(20))).unwrap();
+    bench.fail_over();
+    assert_eq!(bench.submit(&key, delete()), Err(ErrorCode::FencedStateEpoch));
+    assert_eq!(bench.read(&key, 0), state(2, Some(20), ""));
+}
+
+#[test]
 fn read_fences_earlier_leaders_across_failovers_and_resets() {
     let (mut bench, key) = initialized();
     bench.read(&key, 3);

@@ -78,12 +78,14 @@ fn deletion_that_has_failed_is_finished_before_the_topic_is_read_again() {
     world.alter(&[("t", 0, 5), ("t", 1, 6)]);
     world.work();
     let request = world.delete_offsets(&["t"]);
+    // The states have the group's epoch, so the first job is fenced, and the next has a higher one.
+    world.work_partly(1);
     world.work_partly(1);
     assert_eq!(world.errors(request).unwrap(), [CoordinatorNotAvailable]);
-    assert_eq!(world.says(join("a", &["t"])), "3 50 nothing");
+    assert_eq!(world.says(join("a", &["t"])), "4 50 nothing");
     world.fail_over();
     world.work();
-    assert_eq!(world.says(beat("a", 3)), "4 5000 t:0,1");
+    assert_eq!(world.says(beat("a", 4)), "5 5000 t:0,1");
     assert_eq!(world.start_offsets("t"), [-1, -1]);
 }
 
@@ -103,6 +105,33 @@ fn group_is_deleted_only_after_its_durable_state() {
     let request = world.delete_group();
     assert_eq!(world.errors(request).unwrap(), [DONE]);
     assert!(world.group().is_none());
+}
+
+/// A deletion that is still on its way spares states from its own epoch on.
+#[test]
+fn state_after_a_deletion_has_at_least_the_deletions_epoch() {
+    for deletes_group in [false, true] {
+        let mut world = World::new(&[("t", 1)]);
+        // The reset leaves the state in the group's own epoch.
+        world.alter(&[("t", 0, 5)]);
+        world.work();
+        let request =
+            if deletes_group { world.delete_group() } else { world.delete_offsets(&["t"]) };
+        let mut epoch = 0;
+        while let Some(job) = world.next_job() {
+            epoch = job.state_epoch.0;
+            let outcome = world.carry_out(job, usize::MAX);
+            world.report(outcome);
+        }
+        assert_eq!(world.errors(request).unwrap(), [DONE]);
+        assert!(world.states.is_empty());
+        world.fail_over();
+        world.visit(&["t"]);
+        assert!(
+            world.states[&world.partition("t", 0)].0 >= epoch,
+            "deletes the group: {deletes_group}"
+        );
+    }
 }
 
 #[test]

@@ -114,7 +114,14 @@ impl World {
             }
             successes -= 1;
             let Some(start) = start else {
-                self.states.remove(&one);
+                match self.states.get(&one).filter(|(epoch, _)| *epoch >= job.state_epoch.0) {
+                    Some((epoch, _)) => {
+                        found_epoch = found_epoch.max(*epoch);
+                        failed.insert(one, ErrorCode::FencedStateEpoch);
+                        successes = 0;
+                    }
+                    None => _ = self.states.remove(&one),
+                }
                 continue;
             };
             let found = self.states.get(&one).map(|(epoch, _)| *epoch);
