@@ -103,6 +103,7 @@ impl Task {
             unconfirmed.into_iter().for_each(|waiting| _ = waiting.send(Ok(())));
             if let Some(read) = read {
                 if Durable::of(&self.read().await?) != durable {
+                    ottla_types::reached!("shares: stored state has changed under the leader");
                     return Err(Closed::Outdated);
                 }
                 self.note_read(read);
@@ -281,6 +282,7 @@ impl Task {
                     }
                 }
                 Err(reason) => {
+                    ottla_types::reached!("shares: dead letters cannot be written");
                     self.note_letter_trouble(reason);
                     sleep(backoff.next_pause()).await;
                 }

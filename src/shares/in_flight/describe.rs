@@ -67,7 +67,7 @@ impl ShareQueue {
         for loose in self.sleepers.loose.values() {
             match loose.phase {
                 Phase::Asleep if loose.sleeper.due > now => counts.sleeping += 1,
-                Phase::Asleep | Phase::Dead(_) => {}
+                Phase::Asleep | Phase::Paused { .. } | Phase::Dead(_) => {}
                 Phase::Awake | Phase::Acquired { .. } => {
                     counts.retrying += i64::from(loose.sleeper.delivery_count > 0);
                 }

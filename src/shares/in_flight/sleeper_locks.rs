@@ -84,7 +84,11 @@ impl Sleepers {
             Reading::Gone => self.lose(acquired.offset, now),
             // It sleeps a little, so that the others go on.
             Reading::Unreadable => self.change(acquired.offset, |sleeper, phase| {
-                (sleeper.due, *phase) = (TimestampMs(now.0 + UNREADABLE_PAUSE_MS), Phase::Asleep);
+                let until = TimestampMs(now.0 + UNREADABLE_PAUSE_MS);
+                match sleeper.has_time() {
+                    true => (sleeper.due, *phase) = (until, Phase::Asleep),
+                    false => *phase = Phase::Paused { until },
+                }
             }),
             Reading::Left => self.change(acquired.offset, |_, phase| *phase = Phase::Awake),
         }
@@ -116,7 +120,9 @@ impl Sleepers {
                     Phase::Acquired { .. } => {
                         return Err(refusal(*offset, HELD_BY_ANOTHER));
                     }
-                    Phase::Asleep | Phase::Awake => return Err(refusal(*offset, NOT_HELD)),
+                    Phase::Asleep | Phase::Paused { .. } | Phase::Awake => {
+                        return Err(refusal(*offset, NOT_HELD));
+                    }
                     Phase::Dead(_) => return Err(refusal(*offset, GIVEN_UP)),
                 }
                 if *kind == AcknowledgeType::Renew && !rules.allows_renewal {

@@ -24,8 +24,15 @@ pub const MAX_HOLDING_KEYS: usize = 10_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Phase {
     Asleep,
+    /// It has no time of its own, and could not be read. With a time it could be cancelled as a delayed record.
+    Paused {
+        until: TimestampMs,
+    },
     Awake,
-    Acquired { member: Arc<str>, expires_at: Monotonic },
+    Acquired {
+        member: Arc<str>,
+        expires_at: Monotonic,
+    },
     Dead(DeathCause),
 }
 
@@ -266,6 +273,10 @@ impl Sleepers {
             (Phase::Asleep, None) => {
                 set(&mut self.asleep, position, enters);
                 (self.paging_hint, self.has_had_delayed) = (true, true);
+            }
+            // It stays in memory, as these do.
+            (&Phase::Paused { until }, _) => {
+                set(&mut self.holding_keys, DuePosition { due: until, offset }, enters)
             }
             (Phase::Awake, Some(_)) => {}
             (Phase::Awake, None) => set(&mut self.order.ready, offset, enters),

@@ -4,7 +4,9 @@ use super::log::{PLAIN, keyed};
 use super::world::{LOCK_MS, NOTHING, RULES, World, with_backoff};
 use crate::in_flight::AcknowledgeType::{Accept, Reject, Release};
 use crate::in_flight::SleeperAction::{Cancel, Wake};
-use crate::in_flight::{BusyKey, Crowding, DeliveryRules, MAX_HOLDING_KEYS};
+use crate::in_flight::{
+    BusyKey, Crowding, DeliveryRules, MAX_HOLDING_KEYS, Reading, UNREADABLE_PAUSE_MS,
+};
 use ottla_types::Offset;
 
 const BY_KEY: DeliveryRules = DeliveryRules { orders_keys: true, ..RULES };
@@ -151,6 +153,21 @@ fn record_that_is_gone_while_it_waits_for_its_key_is_no_lost_sleeper() {
         world.store();
     }
     assert_eq!((world.fetch("a"), world.queue.losses().count), (vec![2], 0));
+}
+
+#[test]
+fn record_that_cannot_be_read_in_its_turn_is_not_cancelled_with_the_delayed_ones() {
+    let mut world = World::with(BY_KEY, &[keyed(1); 2]);
+    let now = world.now;
+    world.change(|queue| {
+        let first =
+            queue.acquire_sleepers(&"a".into(), (1, Offset(2)), true, BY_KEY, now.monotonic);
+        assert!(!queue.sleepers.note_reading("a", first[0], Reading::Unreadable, now.wall));
+    });
+    assert_eq!(world.alter(Cancel, None), 0);
+    assert_eq!(world.fetch("a"), NOTHING);
+    world.wait(UNREADABLE_PAUSE_MS);
+    assert_eq!(world.fetch_counted("a", 9), [(0, 1)]);
 }
 
 #[test]
