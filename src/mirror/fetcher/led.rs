@@ -1,5 +1,6 @@
 //! A mirrored partition that this broker leads, and what each of the source's answers means for it.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -98,15 +99,22 @@ impl Ticket {
         match self.step {
             Step::Compare => self.log_end.plus(-1),
             Step::Probe => self.log_end,
-            Step::Copy { from: offset } | Step::Locate { refused: offset, .. } => offset,
+            Step::ProbeStart(start) => start.plus(1),
+            Step::Copy { from: offset }
+            | Step::Search { at: offset, .. }
+            | Step::Locate { refused: offset, .. } => offset,
         }
     }
 
     /// Takes an error of the source. `wants_routes` is notified if a leader may have moved.
     pub fn refused(&self, code: ErrorCode, wants_routes: &Notify) {
         let Some(mut progress) = self.progress() else { return };
+        if let (ErrorCode::OffsetOutOfRange, Step::ProbeStart(start)) = (code, self.step) {
+            (progress.empty_at, progress.step) = (Some(start), Step::Copy { from: start });
+            return;
+        }
         if code == ErrorCode::OffsetOutOfRange && !matches!(self.step, Step::Locate { .. }) {
-            let was_copying = matches!(self.step, Step::Copy { .. });
+            let was_copying = matches!(self.step, Step::Copy { .. } | Step::Search { .. });
             progress.step = Step::Locate { refused: self.offset(), was_copying };
             progress.is_compared = false;
             return;
@@ -125,7 +133,7 @@ impl Ticket {
         let Some(mut progress) = self.progress() else { return };
         progress.source_start = start;
         let Step::Locate { refused, was_copying } = self.step else { return };
-        if start > refused {
+        if start > refused && start >= self.log_end {
             progress.copy_from(start, self.led.now());
         } else if was_copying {
             // Some releases of Kafka refuse a good offset while a segment rolls. A comparison tells.
@@ -147,7 +155,15 @@ impl Ticket {
         match self.step {
             Step::Copy { from } => return self.copy(from, fetched, round),
             Step::Compare => self.compare(&fetched, round).await,
+            Step::Search { .. } => self.compare(&fetched, round).await,
             Step::Probe => self.probed(),
+            Step::ProbeStart(from) => {
+                let mut progress = self.progress()?;
+                progress.step = Step::Copy { from };
+                progress.wait(self.led.now(), || {
+                    "the source's new leader has not yet committed its first records".to_owned()
+                });
+            }
             Step::Locate { .. } => {}
         }
         None
@@ -182,7 +198,9 @@ impl Ticket {
         let compared = match first {
             Ok(Some(theirs)) => {
                 let log = self.led.partition.log();
-                let job = move || compare_last(&log, end, &theirs);
+                // Ours may be shorter than theirs, or missing.
+                let at = theirs.header.base_offset.max(self.offset()).min(end.plus(-1));
+                let job = move || compare_at(&log, at..end, &theirs);
                 let done = offload(&*self.led.around.offload, job).await;
                 done.unwrap_or_else(|error| Err(error.to_string()))
             }
@@ -203,11 +221,18 @@ impl Ticket {
         (progress.served_in, progress.is_starved) = (round.number, false);
         match compared {
             Ok(Ok(same)) => {
-                if same.tally.equal > 0 {
-                    self.led.lift(&mut progress, Halt::Diverged);
+                if self.step == Step::Compare {
+                    if same.tally.equal > 0 {
+                        self.led.lift(&mut progress, Halt::Diverged);
+                    }
+                    progress.batch_epoch =
+                        progress.batch_epoch.max(same.source_batch.partition_leader_epoch);
+                    progress.last_timestamp = same.last_timestamp;
                 }
-                progress.batch_epoch = progress.batch_epoch.max(same.source_epoch);
-                progress.last_timestamp = same.last_timestamp;
+                if let Some(search) = self.next_search(&same.source_batch, progress.source_start) {
+                    progress.step = search;
+                    return;
+                }
                 progress.is_compared = true;
                 progress.reach(end);
                 progress.copy_from(end, self.led.now());
@@ -224,6 +249,25 @@ impl Ticket {
                     .fail(self.led.now(), &format!("the last batch here cannot be read: {error}"));
             }
         }
+    }
+
+    /// Halves the offsets in which the source's last batch below our end may lie, after it has sent `found`. Otherwise
+    /// its compaction would hide that the logs have diverged before our last batch.
+    fn next_search(&self, found: &BatchHeader, source_start: Offset) -> Option<Step> {
+        let start = self.led.partition.log().local_log_start_offset().max(source_start);
+        let (from, to) = match self.step {
+            Step::Search { from, to, .. } => (from.max(start), to),
+            _ => (start, self.log_end),
+        };
+        let (from, to) = match (found.base_offset, found.next_offset()) {
+            (base, next) if base < to && found.record_count > 0 => (next, to),
+            // Compaction keeps a producer's last batch without its records.
+            (_, next) if from <= next && next < to => {
+                return Some(Step::Search { from, at: next, to });
+            }
+            (base, _) => (from, base.min(self.offset())),
+        };
+        (from < to).then(|| Step::Search { from, at: from.plus(to.since(from) / 2), to })
     }
 
     fn copy(&self, from: Offset, fetched: Fetched, round: Round) -> Option<SourceRecords> {
@@ -243,8 +287,18 @@ impl Ticket {
             progress.restart();
             return None;
         }
-        progress.is_compared = true;
         let has_batch = last.is_some() || batches.is_err();
+        // A new leader's high watermark may lie at a log start within a batch. Our log must not end there.
+        let start = progress.source_start;
+        if !has_batch
+            && start > log_end
+            && start == fetched.high_watermark
+            && progress.empty_at != Some(start)
+        {
+            progress.step = Step::ProbeStart(start);
+            return None;
+        }
+        progress.is_compared = true;
         if has_batch {
             let next = last.map_or(from, BatchHeader::next_offset);
             progress.step = Step::Copy { from: next };
@@ -327,23 +381,24 @@ impl Ticket {
 /// The result of a comparison that found no difference.
 struct Same {
     tally: Tally,
-    source_epoch: LeaderEpoch,
+    source_batch: BatchHeader,
     last_timestamp: TimestampMs,
 }
 
-/// Compares the batch that ends at `end` with the source's first from there on. Blocks.
-fn compare_last(
+/// Compares our first batch in `offsets` with the source's. Blocks.
+fn compare_at(
     log: &Log,
-    end: Offset,
+    offsets: Range<Offset>,
     theirs: &Batch,
 ) -> Result<Result<Same, Difference>, String> {
-    let slice = log.read(end.plus(-1), end, 0, true).map_err(|error| error.to_string())?;
+    let end = offsets.end;
+    let slice = log.read(offsets.start, end, 0, true).map_err(|error| error.to_string())?;
     let ours = whole_batches(&slice.records).map_err(|error| error.to_string())?;
     let header = ours.first().map_or(&theirs.header, |batch| &batch.header);
     let scope = Scope { offsets: header.base_offset..end, is_compacted_here: true };
     Ok(compare(&ours, std::slice::from_ref(theirs), &scope).map(|tally| Same {
         tally,
-        source_epoch: theirs.header.partition_leader_epoch,
+        source_batch: theirs.header.clone(),
         last_timestamp: header.max_timestamp,
     }))
 }

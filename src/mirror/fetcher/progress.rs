@@ -17,19 +17,27 @@ const FRESH: Duration = Duration::from_secs(5);
 ///
 /// | from | to | when |
 /// |---|---|---|
-/// | `Compare` | `Copy` | the source has our last batch, or has compacted it |
+/// | `Compare` | `Copy` | the source has our last batch |
+/// | `Compare` | `Search` | the source has compacted it |
+/// | `Search` | `Copy` | the last batch that the source has kept below our end is the same here, or there is none |
 /// | `Compare` | `Probe` | the source's high watermark is below our end, or our log has no batch |
 /// | `Probe` | `Compare` | the source's log reaches our end: after an election its high watermark lags |
 /// | `Probe` | `Copy` | the same, and our log has no batch |
-/// | any fetch | `Locate` | the offset is out of range |
+/// | `Copy` | `ProbeStart` | the source starts beyond our end, and has committed nothing from there on |
+/// | `ProbeStart` | `Copy` | any answer. Only a refusal shows that the source is empty |
+/// | any other fetch | `Locate` | the offset is out of range |
 /// | `Locate` | `Copy` | the source has deleted that offset |
 /// | `Locate` | `Compare` | its log ends before that offset. Unless that came from `Copy`, it halts |
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
     /// Fetches our last offset.
     Compare,
+    /// Fetches `at` an offset between the others, to find the source's last records below our end. It has none from `to` on.
+    Search { from: Offset, at: Offset, to: Offset },
     /// Fetches at our end, to see whether that is refused.
     Probe,
+    /// Fetches behind the source's log start, to see whether that is refused.
+    ProbeStart(Offset),
     /// Asks where the source's log starts.
     Locate { refused: Offset, was_copying: bool },
     /// Fetches new records. Those before `from` may still be on their way into the log.
@@ -91,6 +99,8 @@ pub struct Progress {
     pub batch_epoch: LeaderEpoch,
     /// Unknown until the source has told.
     pub source_start: Offset,
+    /// The offset at which the source's log was seen to be empty.
+    pub empty_at: Option<Offset>,
     /// The source's last stable offset and end, and when it told them.
     heard: Option<(Offset, Offset, Monotonic)>,
     had_all_at: Option<Monotonic>,
@@ -114,6 +124,7 @@ impl Default for Progress {
             is_compared: false,
             batch_epoch: LeaderEpoch::NONE,
             source_start: Offset::UNKNOWN,
+            empty_at: None,
             heard: None,
             had_all_at: None,
             last_timestamp: TimestampMs::NONE,
@@ -130,7 +141,7 @@ impl Progress {
     pub fn restart(&mut self) {
         self.generation += 1;
         self.step = Step::Compare;
-        self.is_compared = false;
+        (self.is_compared, self.empty_at) = (false, None);
     }
 
     /// Takes the route from new metadata. While ours works, one of an older leader epoch is from a broker

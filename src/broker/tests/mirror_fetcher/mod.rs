@@ -208,6 +208,26 @@ async fn source_that_differs_halts_the_partition_and_changes_nothing() {
 }
 
 #[tokio::test]
+async fn difference_is_found_before_a_last_batch_that_the_source_has_compacted() {
+    for (version, keeps_header) in [(OLDEST, false), (NEWEST, false), (NEWEST, true)] {
+        let world = World::new(version, vec![five_records()]).await;
+        world.caught_up(5).await;
+        world.change(|log| {
+            log.elect(2);
+            log.push(&["x"]);
+            log.push(&["y", "z"]);
+            let (next, last) = log.batches.pop().unwrap();
+            let header = ottla_record::batches(&last).next().unwrap().unwrap().header;
+            log.batches.extend(keeps_header.then(|| (next, emptied(&header).unwrap().1.into())));
+            log.push(&["f"]);
+        });
+        let status = world.problem(true, "at offset 2 the records' values differ").await;
+        assert_eq!(status.log_end, Offset(5));
+        world.node.stop().await;
+    }
+}
+
+#[tokio::test]
 async fn halt_outlasts_the_deletion_of_its_evidence_and_ends_with_equal_records() {
     let world = World::new(NEWEST, vec![five_records()]).await;
     world.caught_up(5).await;
@@ -268,6 +288,16 @@ async fn log_start_follows_the_source_and_missed_records_are_said() {
         assert_eq!((status.log_end, status.missed), (Offset(10), Some(Offset(7)..Offset(9))));
         world.node.stop().await;
     }
+}
+
+#[tokio::test]
+async fn source_whose_high_watermark_lags_at_a_start_within_a_batch_is_not_taken_for_empty() {
+    let log = SourceLog { start: 4, high_watermark: Some(4), ..five_records() };
+    let world = World::new(NEWEST, vec![log]).await;
+    world.problem(false, "has not yet committed its first records").await;
+    world.change(|log| log.high_watermark = None);
+    world.caught_up(5).await;
+    world.node.stop().await;
 }
 
 #[tokio::test]
