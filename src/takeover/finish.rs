@@ -143,6 +143,7 @@ pub(super) fn complete(config: &BrokerConfig, disk: &dyn Disk) -> Result<(), Tak
 fn move_up(disk: &dyn Disk, directory: &Path) -> Result<(), TakeoverError> {
     let root = nested_root(directory);
     if disk.exists(&root) {
+        Journal::sync(disk, directory)?;
         let rename = |name: &str| {
             let to = directory.join(name);
             disk.rename(&root.join(name), &to).map_err(TakeoverError::io("move a file to", &to))

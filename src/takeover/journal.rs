@@ -76,6 +76,11 @@ impl Journal {
         written.map_err(TakeoverError::io("write", &path))
     }
 
+    /// Must come before anything that relies on a journal that was found: its writer may have been killed before its sync.
+    pub fn sync(disk: &dyn Disk, directory: &Path) -> Result<(), TakeoverError> {
+        sync(disk, &nest(directory))
+    }
+
     /// Notes a stage after which Kafka's files are not compared any more.
     pub fn begin(disk: &dyn Disk, directory: &Path, stage: Stage) -> Result<(), TakeoverError> {
         Journal { stage, fingerprint: Fingerprint::default(), was_only_formatted: false }
@@ -109,6 +114,7 @@ pub(super) fn remove_nest(disk: &dyn Disk, directory: &Path) -> Result<(), Takeo
         return Ok(());
     }
     if disk.exists(&root) {
+        Journal::sync(disk, directory)?;
         disk.remove_dir_all(&root).map_err(TakeoverError::io("remove", &root))?;
     }
     sync(disk, &nest)?;

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use crate::error::TakeoverError;
 use crate::half_way::refuse_half_way;
-use crate::journal::{Stage, check_one_history, nested_root, remove_nest};
+use crate::journal::{Journal, Stage, check_one_history, nested_root, remove_nest};
 use crate::locks::{Locks, check_stopped, lock_as_kafka};
 use crate::owner::{Owner, directories, owner};
 use crate::plan::{Plan, Source};
@@ -79,6 +79,7 @@ fn enter(disk: &dyn Disk, directory: &Path, locks: &mut Locks) -> Result<Owner, 
         Owner::TakenOver(Stage::Taken) => {
             locks.push(lock_as_kafka(disk, directory)?);
             check_one_history(disk, directory)?;
+            Journal::sync(disk, directory)?;
         }
         Owner::TakenOver(Stage::Finishing | Stage::MovingUp | Stage::Discarding) => {
             return Err(TakeoverError::Busy(directory.to_owned()));

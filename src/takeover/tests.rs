@@ -347,6 +347,60 @@ fn finish_that_is_interrupted_ends_with_ottlas_files_and_strangers_only() {
     });
 }
 
+/// Kills `work` at its first step after which `is_so`.
+fn killed_once(
+    before: &MemoryDisk,
+    work: impl Fn(&MemoryDisk),
+    is_so: impl Fn(&MemoryDisk) -> bool,
+) -> MemoryDisk {
+    let killed = |step| {
+        let disk = before.copy();
+        disk.fail_from(step);
+        work(&disk);
+        disk.kill()
+    };
+    (1..2_000).map(killed).find(is_so).unwrap()
+}
+
+#[test]
+fn journal_of_a_killed_start_is_synced_before_the_node_runs() {
+    let is_taken = |disk: &MemoryDisk| {
+        ["/one", "/two"]
+            .iter()
+            .all(|it| owner(disk, Path::new(it)).unwrap() == Owner::TakenOver(Stage::Taken))
+    };
+    let disk = killed_once(&kafkas(), |disk| drop(start(disk)), is_taken);
+    start(&disk).unwrap();
+    for seed in 0..20 {
+        assert!(is_taken(&disk.copy().crash(seed)), "seed {seed}");
+    }
+}
+
+/// The killed attempt may not have synced the line that stops Kafka.
+#[test]
+fn finish_that_is_repeated_after_a_kill_deletes_nothing_while_kafka_could_start() {
+    let (before, config) = (joined(), config());
+    let whole = all(&before);
+    let is_taken = |disk: &MemoryDisk| {
+        owner(disk, Path::new("/one")).unwrap() == Owner::TakenOver(Stage::Taken)
+    };
+    let killed = killed_once(
+        &before,
+        |disk| drop(finish(&config, &seams(disk), false)),
+        |disk| !is_taken(disk),
+    );
+    let work = |disk: &MemoryDisk| finish(&config, &seams(disk), false).map(drop);
+    at_every_step(&killed, work, |disk, step| {
+        let now = all(disk);
+        let lacking =
+            (0..2).find_map(|at| whole[at].keys().find(|file| !now[at].contains_key(*file)));
+        assert!(
+            !is_taken(disk) || lacking.is_none(),
+            "step {step}: Kafka could start, and lacks {lacking:?}"
+        );
+    });
+}
+
 #[test]
 fn discard_that_is_interrupted_keeps_all_of_ottlas_side_or_none() {
     let before = joined();

@@ -36,8 +36,12 @@ pub(super) fn elect(
     if greatest == BLANK && is_any_away {
         return None;
     }
-    let is_heard = candidates.iter().any(|it| it.was_in_sync);
-    if !is_heard && !Settings::of(situation, topic).unclean_leader_election() {
+    let in_sync = candidates.iter().filter(|it| it.was_in_sync).map(|it| it.end).max();
+    // A log with a later epoch may be a dead branch. Only the last leader's epoch would show that, and Kafka
+    // forgets an epoch without records.
+    let is_doubtful =
+        in_sync.is_none_or(|(epoch, _)| epoch != LeaderEpoch::NONE && epoch < greatest.0);
+    if is_doubtful && !Settings::of(situation, topic).unclean_leader_election() {
         return None;
     }
     let equals = || candidates.iter().filter(|it| it.end == greatest);

@@ -92,6 +92,22 @@ impl LogEndReports {
                  --election-type unclean --all-topic-partitions` goes on with the longest logs that are there",
                 first_of(&names, MOST_NAMED)
             );
+            let is_outsider = |log: &&LogEnd| {
+                let partition =
+                    image.topic_by_id(log.topic_id).and_then(|it| it.partition(log.partition));
+                image.awaits_first_leader(log.topic_id, log.partition)
+                    && partition.is_some_and(|it| !it.last_known_elr.contains(&self.node_id))
+            };
+            let names: Vec<_> =
+                lost.iter().filter(is_outsider).filter_map(|log| name_of(&image, log)).collect();
+            if !names.is_empty() {
+                tracing::warn!(
+                    "this broker was not in sync in Kafka for {}. If its log has a later epoch than the others, an \
+                     unclean election chooses it, and committed records may be lost. To keep these, stop this \
+                     broker until there is a leader",
+                    first_of(&names, MOST_NAMED)
+                );
+            }
         }
         for (node, partitions) in awaited.iter().filter(|(node, _)| **node != self.node_id) {
             tracing::warn!(
@@ -144,6 +160,13 @@ fn awaited(image: &Image, node: NodeId, directories: &[Arc<LogDirectory>]) -> Ve
                 let (last_epoch, end) = match log.salvageable_end() {
                     // Without an epoch it loses to every whole log, whose older records it would delete.
                     Some(end) => (None, end),
+                    // After a takeover, an epoch without records must not make an outsider's log look like a branch.
+                    None if image.awaits_first_leader(topic.id, index)
+                        && !partition.last_known_elr.contains(&node) =>
+                    {
+                        let end = log.log_end_offset();
+                        (log.epoch_at(end.plus(-1)), end)
+                    }
                     None => (log.latest_epoch(), log.log_end_offset()),
                 };
                 let end = if log.is_stand_in() { LogEnd::of_stand_in(end) } else { end };

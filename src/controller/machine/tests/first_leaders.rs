@@ -127,6 +127,19 @@ fn rule_takeover_last_leader_with_an_empty_disk_does_not_empty_the_others() {
     assert_eq!(last_cause(&world), Some(Cause::UncleanRecovery(NodeId(3))));
 }
 
+/// Broker 3 has led in epoch 6, and nobody has fetched. The empty epoch 7 has committed offsets 8 and 9 of epoch 5.
+#[test]
+fn rule_takeover_later_epoch_outside_the_isr_may_be_a_dead_branch() {
+    let mut world = taken_over(&[], in_sync(&[1, 2]));
+    for (node, end) in [(3, (6, 9)), (1, (5, 10)), (2, (5, 10))] {
+        arrive(&mut world, node, end);
+    }
+    assert_eq!(world.state().0, -1);
+    world.run(Command::UnregisterBroker { node_id: NodeId(3) });
+    world.pass(Duration::from_secs(1));
+    assert_eq!(world.state(), (1, vec![1, 2], vec![], vec![]));
+}
+
 #[test]
 fn unregistering_a_dead_broker_ends_the_wait_unless_it_was_the_whole_isr() {
     for (isr, leader) in [(&[1, 2][..], 2), (&[1], -1)] {
