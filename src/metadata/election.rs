@@ -127,6 +127,7 @@ fn elect(next: &mut Partition, change: &Change<'_>) -> bool {
         return false;
     }
     if let Some(leader) = first(&next.elr) {
+        ottla_types::reached!("controller: an eligible leader replica is elected");
         next.leader = Some(leader);
         next.isr = vec![leader];
         next.elr.retain(|&node| node != leader);
@@ -139,6 +140,7 @@ fn elect(next: &mut Partition, change: &Change<'_>) -> bool {
     let any = || next.replicas.iter().copied().find(may_lead);
     match (change.search == Search::Unclean).then(any).flatten() {
         Some(leader) => {
+            ottla_types::reached!("controller: an unclean election picks a leader");
             next.leader = Some(leader);
             next.isr = vec![leader];
             // Whatever the other replicas hold, this leader's log is the truth from now on.

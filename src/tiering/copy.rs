@@ -128,6 +128,7 @@ async fn read_producers_at(
                 break read_producers(&parts.bucket, partition, &whole.segment).await?;
             }
             Some(object) if object.segment.start_offset < at => {
+                ottla_types::reached!("tiering: producers are read from a superseded object");
                 at = object.segment.start_offset;
                 left_early.push(object);
             }

@@ -109,7 +109,10 @@ pub(super) async fn delete_doomed(claim: &Claim) -> Result<bool, Setback> {
         for (segment, removed) in some.iter().zip(join_all(removals).await) {
             match removed {
                 Ok(()) => _ = deleted.insert(segment.id),
-                Err(error) => _ = failure.get_or_insert((segment.offsets(), error)),
+                Err(error) => {
+                    ottla_types::reached!("tiering: an object cannot be deleted");
+                    _ = failure.get_or_insert((segment.offsets(), error));
+                }
             }
         }
         // One object that cannot go must not hold back the others. If none can, it is the store.

@@ -51,6 +51,7 @@ impl Lookout<'_> {
             }
             if object.until > end {
                 if let Err(sentence) = self.see(&object.segment).await {
+                    ottla_types::reached!("tiering: an unseen object keeps local records");
                     return (end, Some(sentence));
                 }
                 end = object.until.min(offsets.end);

@@ -57,6 +57,7 @@ async fn remove_where(
         let listing = bucket.list(&folder, page).await.map_err(|error| error.to_string())?;
         for object in &listing.objects {
             if let Some(key) = ObjectKey::parse(&object.key).filter(&is_leftover) {
+                ottla_types::reached!("tiering: the sweep finds an orphaned object");
                 // The uploads of a copy of this cluster look like leftovers.
                 Evidence::default().renew(context).await?;
                 bucket.remove(&key, None).await.map_err(|error| error.to_string())?;

@@ -95,12 +95,14 @@ fn validate(
         return Err(ErrorCode::NotController);
     }
     if item.leader_epoch < partition.leader_epoch {
+        ottla_types::reached!("controller: an isr change has an old leader epoch");
         return Err(ErrorCode::FencedLeaderEpoch);
     }
     if partition.leader != Some(sender) {
         return Err(ErrorCode::InvalidRequest);
     }
     if item.partition_epoch < partition.partition_epoch {
+        ottla_types::reached!("controller: an isr change has an old partition epoch");
         return Err(ErrorCode::InvalidUpdateVersion);
     }
     let is_twice = |(index, member): (usize, &IsrMember)| {
@@ -119,6 +121,7 @@ fn validate(
         return Err(ErrorCode::InvalidRequest);
     }
     if !item.new_isr.iter().all(|member| is_eligible(situation, partition, *member)) {
+        ottla_types::reached!("controller: an isr change has an ineligible replica");
         return Err(ErrorCode::IneligibleReplica);
     }
     Ok(())

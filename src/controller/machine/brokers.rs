@@ -87,6 +87,7 @@ fn register_new(
         // If the broker has offline directories the log may be in one of them and come back with
         // it.
         if !online.contains(&directory) && !request.has_offline_directories {
+            ottla_types::reached!("controller: a broker returns without a replica's disk");
             replicas::relocate(&mut next, node, &usable, &mut loads);
         }
         if next != **partition {
@@ -157,6 +158,7 @@ fn validate(situation: &Situation<'_>, request: &RegisterBroker) -> Result<(), C
         // A broker that has shut down in order is gone, even if its session has not ended.
         && !(known.fenced && known.in_controlled_shutdown)
     {
+        ottla_types::reached!("controller: a second process of a live broker is refused");
         let message = "Another broker is registered with that broker id. If the broker was recently \
                        restarted this should self-resolve once the controller finds the old process dead.";
         return Err(ControllerRefusal::new(ErrorCode::DuplicateBrokerRegistration, message));

@@ -65,9 +65,11 @@ pub(super) fn are_enough(image: &Image, partition: &Partition, candidates: &[Can
     let Some((members_epoch, members_end)) = members.map(|it| it.end).max() else { return false };
     let mut away = away(image, partition, candidates);
     if members_epoch == LeaderEpoch::NONE {
+        ottla_types::reached!("controller: the last in-sync logs are all blank");
         return away.next().is_none();
     }
     if candidates.iter().any(|it| it.end.0 > members_epoch) {
+        ottla_types::reached!("controller: a log has a later epoch than the last isr");
         // A follower of an empty partition has no epoch either, and has lost nothing.
         let is_blank = |it: &Candidate| it.end.0 == LeaderEpoch::NONE && it.end.1 < members_end;
         return away.next().is_none()

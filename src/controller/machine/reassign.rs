@@ -146,6 +146,7 @@ pub(super) fn cancelled(
     }
     let replicas = without(&partition.replicas, &partition.adding);
     if loses_records(situation, topic, partition, &replicas) {
+        ottla_types::reached!("controller: cancelling a reassignment would lose records");
         let message = format!(
             "Unable to revert partition assignment for {} because it would require an unclean leader \
              election: none of the former replicas is in sync",

@@ -94,6 +94,7 @@ fn recover(
         leader.map(|leader| (election::recover(partition, leader), cause(leader)))
     };
     if let Some((next, cause)) = elected {
+        ottla_types::reached!("controller: unclean recovery elects the longest log");
         draft.push_partition(topic, index, with_directories(image, next, loads), cause);
     }
 }
@@ -121,6 +122,7 @@ fn with_directories(
         let Some(broker) = image.broker(node) else { continue };
         let is_gone = |directory| !broker.has_directory(directory);
         if next.directory_of(node).is_some_and(is_gone) && !broker.has_offline_directories {
+            ottla_types::reached!("controller: unclean recovery gives up a lost directory");
             let usable = usable(&broker.directories, &broker.cordoned);
             replicas::relocate(&mut next, node, &usable, loads);
         }

@@ -86,6 +86,7 @@ fn add_voter(
         return Err(ControllerRefusal::new(ErrorCode::InvalidRequest, message));
     }
     if view.lags(member) {
+        ottla_types::reached!("controller: a new voter must catch up first");
         return Ok(Verdict::Wait(format!("controller {node_id} has to catch up first")));
     }
     let change = ChangeMembers::AddVoterIds(BTreeSet::from([directory_id]));
@@ -167,6 +168,7 @@ fn too_few(
         .map(|member| member.node.node_id.to_string())
         .collect();
     (silent.len() * 2 >= then.len()).then(|| {
+        ottla_types::reached!("controller: a voter change would lose the majority");
         let message = format!(
             "of the {} voters that there would be, {} would not answer, and the rest is no \
              majority: start them first, or remove them instead",

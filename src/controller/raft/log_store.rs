@@ -187,6 +187,7 @@ impl LogStore {
     async fn forget_below(&self, end: u64) -> Result<(), LogStoreError> {
         let end = offset(end);
         if self.log.log_end_offset() < end {
+            ottla_types::reached!("controller: the raft log begins anew behind a snapshot");
             self.start_at(end).await?;
         } else if self.log.log_start_offset() < end {
             let log = Arc::clone(&self.log);
@@ -316,6 +317,7 @@ impl LogStore {
     }
 
     async fn cut(&self, end: u64) -> Result<(), LogStoreError> {
+        ottla_types::reached!("controller: the tail of the raft log is truncated");
         self.change(move |state| state.synced_end = state.synced_end.min(end)).await?;
         let log = Arc::clone(&self.log);
         offload(&*self.offload, move || log.truncate_to_blocking(offset(end))).await??;

@@ -279,7 +279,10 @@ impl MemberNetwork {
         };
         let error = match history.compare(self.target, theirs, term) {
             Ok(true) => return Ok(()),
-            Ok(false) => std::io::Error::other("it has entries that this node lacks"),
+            Ok(false) => {
+                ottla_types::reached!("controller: a restored only voter lacks entries");
+                std::io::Error::other("it has entries that this node lacks")
+            }
             Err(error) => std::io::Error::other(error.to_string()),
         };
         Err(RPCError::Unreachable(Unreachable::new(&error)))
@@ -344,6 +347,7 @@ impl RaftNetwork<TypeConfig> for MemberNetwork {
         _: RPCOption,
     ) -> RpcResult<InstallSnapshotResponse<DirectoryId>, RaftError<DirectoryId, InstallSnapshotError>>
     {
+        ottla_types::reached!("controller: a metadata snapshot is sent");
         self.probe_if_cut_off().await?;
         self.compare_logs(rpc.vote.leader_id.term).await?;
         // After the last chunk the member writes and syncs the whole snapshot.

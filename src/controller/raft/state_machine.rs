@@ -154,6 +154,7 @@ impl Folded {
     ) -> Result<EntryOutcome, AnyError> {
         let version = self.image.version();
         if data.decided_in_term != log_id.leader_id.term || data.decided_on_version != version {
+            ottla_types::reached!("controller: an entry was decided on outdated metadata");
             return Ok(EntryOutcome::Outdated { version });
         }
         let records = data
@@ -215,6 +216,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         meta: &SnapshotMeta,
         snapshot: Box<Cursor<Vec<u8>>>,
     ) -> Result<(), StorageError> {
+        ottla_types::reached!("controller: a metadata snapshot is installed");
         let failed = |error: SnapshotError| write_error(meta, &error);
         let _turn = self.snapshot_turn.lock().await;
         let bytes = Bytes::from(snapshot.into_inner());

@@ -48,6 +48,7 @@ fn claim(
         return Err(ErrorCode::InvalidRequest);
     }
     if known.is_some_and(|known| leader_epoch < known.leader_epoch) {
+        ottla_types::reached!("tiering: a former leader's claim is fenced");
         return Err(ErrorCode::FencedLeaderEpoch);
     }
     let topic = machine.image.topic_by_id(partition.topic_id);

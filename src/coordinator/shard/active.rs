@@ -134,6 +134,7 @@ impl<M: ShardMachine> Active<M> {
                 Ok(())
             }
             Err(error) => {
+                ottla_types::reached!("groups: a coordinator's write is refused");
                 tracing::debug!(%partition, %error, "a coordinator's records were not taken");
                 Err(refusal::of(error.code))
             }
@@ -162,6 +163,7 @@ impl<M: ShardMachine> Active<M> {
     /// Gives up the responses that have waited for too long.
     pub(super) fn expire(&mut self, now: Monotonic) {
         while let Some(held) = self.held.pop_front_if(|held| held.deadline <= now) {
+            ottla_types::reached!("groups: a coordinator's write times out uncommitted");
             self.respond(held.id, Err(refusal::of(ErrorCode::RequestTimedOut)));
         }
     }
@@ -169,6 +171,7 @@ impl<M: ShardMachine> Active<M> {
     /// Answers all held requests with `error`.
     pub(super) fn refuse_held(&mut self, error: ErrorCode) {
         while let Some(held) = self.held.pop_front() {
+            ottla_types::reached!("groups: a coordinator's sync fails held responses");
             self.respond(held.id, Err(error));
         }
     }

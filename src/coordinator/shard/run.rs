@@ -50,6 +50,7 @@ impl<M: ShardMachine> Shard<M> {
         let loaded = loop {
             match self.load(new_machine(), &mut images, &movements).await {
                 Err(error) if error.may_be_repaired() => {
+                    ottla_types::reached!("groups: a coordinator's load waits for a repair");
                     if load.take().is_some() {
                         let partition = self.partition.topic_partition();
                         tracing::error!(%partition, %error, "the coordinator's partition cannot be loaded until its log is repaired");
@@ -73,7 +74,10 @@ impl<M: ShardMachine> Shard<M> {
                 }
                 self.become_state(State::Active(Box::new(active)));
             }
-            Ok(None) => return self.close(),
+            Ok(None) => {
+                ottla_types::reached!("groups: leadership ends while a coordinator loads");
+                return self.close();
+            }
             Err(error) => {
                 let partition = self.partition.topic_partition();
                 tracing::error!(%partition, %error, "the coordinator's partition cannot be loaded");
@@ -150,6 +154,7 @@ impl<M: ShardMachine> Shard<M> {
     }
 
     fn note_refusal(&self, error: ErrorCode) {
+        ottla_types::reached!("groups: a coordinator retries refused records");
         let partition = self.partition.topic_partition();
         tracing::warn!(%partition, error = error.name(), "the log refuses a coordinator's records; they are tried again");
     }

@@ -51,6 +51,7 @@ fn next(
             ProducerStanding::Present => {}
             ProducerStanding::Before if before.state != State::Ongoing => {
                 if !before.has_marker_epoch() {
+                    ottla_types::reached!("transactions: init is repeated after a lost response");
                     // The response to its last request got lost.
                     let again = Transaction { timeout_ms, updated_at: now, ..before.clone() };
                     return Ok(put(draft, request, again));
@@ -62,6 +63,7 @@ fn next(
         }
     }
     if before.state == State::Ongoing {
+        ottla_types::reached!("transactions: init aborts an open transaction");
         let cause = match known {
             Some(_) => InterruptionCause::BeganAnew,
             None => InterruptionCause::ReplacedWhileOpen,
@@ -71,6 +73,7 @@ fn next(
     }
     let last_epoch = known.map_or(ProducerEpoch::NONE, |known| known.epoch);
     let next = if before.is_exhausted() {
+        ottla_types::reached!("transactions: init finds the epoch exhausted");
         let Some(fresh) = fresh else { return Ok(TransactionResponse::NeedsProducerId) };
         before.rotated(fresh)
     } else {

@@ -61,6 +61,7 @@ fn decide(
     }
     let lost = known.interruptions.last().filter(|last| last.producer == producer);
     if committed && is_repeated && lost.is_some_and(Interruption::leaves_nobody) {
+        ottla_types::reached!("transactions: a commit comes after a forced abort");
         return Err(ErrorCode::ProducerFenced);
     }
     if let Some(decided) = known.state.preparing() {
@@ -70,6 +71,7 @@ fn decide(
         });
     }
     if is_repeated {
+        ottla_types::reached!("transactions: the end of a transaction is repeated");
         if committed != (known.state == State::CompleteCommit) {
             return Err(ErrorCode::InvalidTxnState);
         }
@@ -93,6 +95,7 @@ fn decide(
     }
     if raises_epoch {
         if known.is_exhausted() {
+            ottla_types::reached!("transactions: an end finds the epoch exhausted");
             let Some(fresh) = fresh else { return Ok(TransactionResponse::NeedsProducerId) };
             ending.next_id = fresh;
         }

@@ -19,6 +19,7 @@ pub(super) fn tick(draft: &mut Draft<'_>) {
     let due = machine.deadlines.iter().take_while(|(at, _)| *at <= now);
     for (_, id) in due.take(ABORTED_PER_TICK) {
         if let Some(open) = machine.transactions.get(id) {
+            ottla_types::reached!("transactions: a transaction times out");
             tracing::info!(%id, timeout_ms = open.timeout_ms, "a transaction took too long and is aborted");
             end::fence(draft, id, open, None, (InterruptionCause::TimedOut, None));
         }

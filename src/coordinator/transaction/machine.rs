@@ -26,6 +26,7 @@ impl TransactionMachine {
                 let left = timeout(transaction.timeout_ms).saturating_sub(open);
                 draft.set_deadline(id, left);
             } else if transaction.state.preparing().is_some() {
+                ottla_types::reached!("transactions: a prepared transaction resumes on load");
                 end::write_markers(draft, id, transaction, transaction.partitions.clone());
             }
         }

@@ -80,6 +80,7 @@ impl LogDirectory {
         name: &TopicPartition,
         path: &Path,
     ) -> Result<(), StorageError> {
+        ottla_types::reached!("log: a stand-in takes a missing log's place");
         let (disk, random) = (&*self.shared.disk, &*self.environment.random);
         let unfinished =
             discarded_name(name, self.shared.clock.wall(), random, DirectoryName::DELETED);

@@ -95,6 +95,7 @@ pub(crate) fn open(
     if matches!(previous_run, PreviousRun::ProcessDied { .. })
         && lacks_last_appends(&markers, logs.values().chain(futures.values()))
     {
+        ottla_types::reached!("log: a rollback is noticed by the ends of logs");
         markers.warn_of_rollback();
         damage.lost()?;
     }
@@ -218,6 +219,7 @@ fn replace_catalog(
     damage: &DamageNotes,
     reason: &stored::LoadError,
 ) -> Result<OpenCatalog, OpenError> {
+    ottla_types::reached!("log: a damaged catalog is set aside");
     let place = path.join(CATALOG);
     let aside = path.join(format!("{CATALOG}.damaged-{}", environment.clock.wall()));
     tracing::error!(
@@ -271,6 +273,7 @@ fn check_new(
     if owner.is_none() {
         is_lost = stored.is_empty() && has_logs(&*environment.disk, path)?;
         if is_lost {
+            ottla_types::reached!("log: a lost catalog is rebuilt from the segments");
             tracing::error!(
                 path = %path.display(),
                 "the catalog is gone or empty: it is rebuilt from the segments"
@@ -406,6 +409,7 @@ fn note_missing(
     let mut taken: BTreeSet<&TopicPartition> =
         found.into_iter().flatten().map(|log| &log.topic_partition).collect();
     for (id, log) in lost {
+        ottla_types::reached!("log: the folder of a log is gone");
         let name = log.topic_partition.as_ref().map(ToString::to_string).unwrap_or_default();
         if name == format!("{METADATA_TOPIC}-0") {
             return Err(OpenError::LostMetadataLog(shared.path.join(name)));

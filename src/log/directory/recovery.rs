@@ -41,6 +41,7 @@ pub(crate) fn recover(
     let brought = || StoredLog { owner: Some(LogOwner::nobody()), ..StoredLog::default() };
     let mut stored = log.stored.take().unwrap_or_else(brought);
     if is_of_empty_stand_in(&stored) && !shared.disk.exists(&log.path.join(STAND_IN)) {
+        ottla_types::reached!("log: a missing folder replaces its empty stand-in");
         // The missing folder was put back. Its first segment may begin anywhere.
         stored.progress = None;
     }
@@ -143,6 +144,7 @@ impl<'a> Recovery<'a> {
             let ends_below_start =
                 bases.get(index + 1).is_some_and(|&next| next <= self.local_start);
             if ends_below_start {
+                ottla_types::reached!("log: recovery finishes a segment's deletion");
                 // A crash interrupted its removal, which was decided.
                 self.shared.discard_file(segment.path(), Duration::ZERO)?;
                 continue;
@@ -159,6 +161,7 @@ impl<'a> Recovery<'a> {
                 self.cut_here(reason, false)?;
             }
             if self.summary.truncated.is_some() {
+                ottla_types::reached!("log: recovery sets aside a segment behind a cut");
                 self.cut_bytes += segment.file_bytes()?;
                 self.shared.set_aside_file(segment.path(), self.began)?;
                 continue;
@@ -225,6 +228,7 @@ impl<'a> Recovery<'a> {
             if base < self.local_start {
                 self.shared.discard_file(segment.path(), Duration::ZERO)?;
             } else {
+                ottla_types::reached!("log: recovery sets aside an unlisted segment");
                 self.set_aside(&segment, "the catalog knows no such segment")?;
             }
         }
@@ -263,6 +267,7 @@ impl<'a> Recovery<'a> {
     }
 
     fn cut_at_missing(&mut self, base: Offset) -> Result<(), StorageError> {
+        ottla_types::reached!("log: recovery misses a segment");
         self.summary.lost_below_recovery_point = true;
         self.cut_here(format!("the segment {base} is missing"), false)
     }
@@ -333,6 +338,7 @@ impl<'a> Recovery<'a> {
         }
         self.segments.push(Arc::clone(&segment));
         if is_short {
+            ottla_types::reached!("log: a segment is shorter than what was synced");
             self.summary.lost_below_recovery_point = true;
             self.damage.lost()?;
         }
@@ -385,8 +391,14 @@ impl<'a> Recovery<'a> {
                     continue;
                 }
                 Err(NoBatch::Unreadable(error)) => return Err(error),
-                Err(NoBatch::Torn(reason)) => (reason, true),
-                Err(NoBatch::Damaged(reason)) => (reason, false),
+                Err(NoBatch::Torn(reason)) => {
+                    ottla_types::reached!("log: recovery finds a torn tail");
+                    (reason, true)
+                }
+                Err(NoBatch::Damaged(reason)) => {
+                    ottla_types::reached!("log: recovery finds a damaged batch");
+                    (reason, false)
+                }
             };
             let (path, position) = (segment.path().display(), segment.size_bytes());
             return self.cut_here(format!("{path} at {position}: {reason}"), torn);
@@ -400,6 +412,7 @@ impl<'a> Recovery<'a> {
             self.damage.lost()?;
         }
         if self.log_end() < self.local_start {
+            ottla_types::reached!("log: recovery finds the end below the log start");
             for segment in std::mem::take(&mut self.segments) {
                 // All its records lie below the start, so their removal was decided.
                 self.shared.discard_file(segment.path(), Duration::ZERO)?;
@@ -496,6 +509,7 @@ impl<'a> Recovery<'a> {
     /// Corrects the producers' state, which may be ahead of a log that lost stored records.
     fn repair_producers(&mut self, log_end: Offset) -> Result<(), StorageError> {
         if self.summary.rebuilt && self.local_start > Offset::ZERO {
+            ottla_types::reached!("log: producer state is rebuilt without a catalog");
             self.tail.producers.set_incomplete();
             self.add_earlier_producers();
         }

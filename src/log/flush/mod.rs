@@ -183,6 +183,7 @@ impl Log {
 
     fn check_poison(&self) -> Result<(), StorageError> {
         if self.is_poisoned() {
+            ottla_types::reached!("log: a flush fails as the log is poisoned");
             let reason = self.poison.lock().clone().unwrap_or_default();
             return Err(StorageError::Poisoned(reason));
         }

@@ -145,6 +145,7 @@ pub fn settle_moves(directories: &[Arc<LogDirectory>]) -> Result<(), StorageErro
                 continue;
             };
             if to.log(name).is_some_and(|moved| moved.topic_id() == log.topic_id()) {
+                ottla_types::reached!("log: recovery deletes the source of a finished move");
                 tracing::info!(log = %name, directory = %to.path().display(), "the log had moved");
                 directory.delete_blocking(name)?;
             } else {

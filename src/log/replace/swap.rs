@@ -56,7 +56,10 @@ pub(crate) fn finish_swaps(
             Some(next_offset) => {
                 decided.insert(base, next_offset);
             }
-            None => disk.remove_file(&swap).map_err(StorageError::io("remove", &swap))?,
+            None => {
+                ottla_types::reached!("log: recovery drops an undecided swap");
+                disk.remove_file(&swap).map_err(StorageError::io("remove", &swap))?
+            }
         }
     }
     for (&base, &next_offset) in &decided {
@@ -106,6 +109,7 @@ fn finish(
         shared.discard_file(&path.join(file_name(covered)), Duration::ZERO)?;
     }
     if files.swaps.contains(&base) {
+        ottla_types::reached!("log: recovery finishes a decided swap");
         let (swap, place) = (swap_path(path, base), path.join(file_name(base)));
         shared.disk.rename(&swap, &place).map_err(StorageError::io("rename", &swap))?;
     }

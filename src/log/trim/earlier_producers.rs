@@ -162,6 +162,7 @@ impl Log {
             match written {
                 // Removing segments is what makes room. The catalog still has the producers.
                 Err(error @ StorageError::DiskFull(_)) => {
+                    ottla_types::reached!("log: a full disk cannot store earlier producers");
                     tracing::warn!(log = %self.topic_partition, %error, "{PRODUCERS_FILE} cannot be written");
                 }
                 written => return written.map_err(|error| self.poison_unless_full(error)),

@@ -33,6 +33,7 @@ impl Log {
         let segments = self.segments.load_full();
         for segment in segments.iter().filter(|it| it.next_offset() > offset && it.size_bytes() > 0)
         {
+            ottla_types::reached!("log: committed records are set aside");
             let (position, base_offset) = first_batch_from(segment, offset);
             let aside = self.path.join(format!("{}.{ending}", file_name(base_offset)));
             if disk.exists(&aside) {

@@ -46,6 +46,7 @@ impl Log {
         if offset >= log_end {
             // The last epoch in the history may still be that of a leader that wrote nothing.
             if self.epochs.write().truncate_end(offset) {
+                ottla_types::reached!("log: truncation drops an epoch without records");
                 self.cuts.fetch_add(1, Ordering::AcqRel);
                 self.ends.durable_epoch.store(-1, Ordering::Release);
                 self.store(|batch| stored::put_epochs(batch, self))?;
@@ -57,6 +58,7 @@ impl Log {
             return Err(TruncateError::OutOfRange { offset, log_start, log_end });
         }
         if offset < self.local_log_start_offset() {
+            ottla_types::reached!("log: truncation reaches into remote records");
             tracing::info!(log = %self.topic_partition, from = %log_end, to = %offset, "truncating among the remote records");
             let mut beginning = self.beginning_at(offset, offset);
             beginning.producers = Some(self.producers_at_remote(&writer.producers, offset));
@@ -209,6 +211,7 @@ impl Log {
             self.publish_first_unstable(&transactions);
             return Ok(());
         }
+        ottla_types::reached!("log: truncation rebuilds the producer state");
         tracing::info!(log = %self.topic_partition, "reading the producers' state from the log");
         writer.producers.clear();
         if self.local_log_start_offset() > Offset::ZERO {

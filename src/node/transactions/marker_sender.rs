@@ -158,8 +158,12 @@ impl MarkerSender {
             match result.unwrap_or(ErrorCode::NetworkException) {
                 ErrorCode::None => written.push(topic_partition),
                 _ if image.partition(&topic_partition).is_none() => written.push(topic_partition),
-                ErrorCode::TransactionCoordinatorFenced => return,
+                ErrorCode::TransactionCoordinatorFenced => {
+                    ottla_types::reached!("transactions: a marker's coordinator is fenced");
+                    return;
+                }
                 ErrorCode::InvalidProducerEpoch => {
+                    ottla_types::reached!("transactions: a marker's producer epoch is refused");
                     let id = &*marking.id;
                     if self.has_ended(leader, &topic_partition, marking.producer.id).await {
                         tracing::warn!(id, partition = %topic_partition, "a marker of a later epoch has ended the transaction here already");
@@ -171,6 +175,7 @@ impl MarkerSender {
                     }
                 }
                 error => {
+                    ottla_types::reached!("transactions: a marker is retried");
                     let error = error.name();
                     tracing::debug!(partition = %topic_partition, error, "a marker is not written yet");
                     left.push(topic_partition);

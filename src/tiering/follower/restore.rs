@@ -80,6 +80,7 @@ impl<'a> Restorer<'a> {
         let log = partition.log();
         let first = log.local_log_start_offset().max(Offset(described.log_start_offset));
         if first < log.log_end_offset() && candidates(&described).next().is_some() {
+            ottla_types::reached!("tiering: a follower keeps records that its store lacks");
             return Err(format!(
                 "it keeps its records from offset {first} on, as {} lacks the leader's objects. All brokers \
                  need the same store. If the objects are lost, `ottla delete-records` gives the records up",

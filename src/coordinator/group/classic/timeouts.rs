@@ -52,6 +52,7 @@ fn expire_session(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup,
 
 /// Removes members that joined but did not sync within the rebalance timeout.
 fn expire_sync(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup) {
+    ottla_types::reached!("groups: a classic member does not sync in time");
     let late: Vec<MemberId> = group.unsynced.iter().cloned().collect();
     let given_up: Vec<_> = late.iter().filter_map(|member| give_up(draft, group, member)).collect();
     let cause = RebalanceCause::RebalanceTimedOut;

@@ -119,6 +119,7 @@ pub(in crate::group) fn expire(draft: &mut Draft<'_>, id: &GroupId, group: &Cons
         })
         .collect();
     if let Some((_, cause)) = gone.first() {
+        ottla_types::reached!("groups: a consumer is fenced after a timeout");
         let ids: Vec<MemberId> = gone.iter().map(|(id, _)| id.clone()).collect();
         fence_and_finish(draft, edit, &ids, *cause, "");
     } else {
@@ -151,6 +152,7 @@ pub(in crate::group) fn loaded(draft: &mut Draft<'_>, id: &GroupId, group: &Cons
         });
     }
     if edit.group.epoch > edit.group.target_epoch && !edit.group.is_empty() {
+        ottla_types::reached!("groups: a rebalance resumes after a failover");
         edit.because(RebalanceCause::CoordinatorMoved, None, "");
     }
     edit.finish(draft);

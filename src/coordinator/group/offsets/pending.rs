@@ -46,6 +46,7 @@ impl PendingOffsets {
         let same = self.keys.range(first..).take_while(|(known, _)| *known == key);
         for (_, producer) in same {
             if let Some(offsets) = self.producers.get_mut(producer) {
+                ottla_types::reached!("groups: a commit replaces a transaction's pending offset");
                 offsets.insert(key.clone(), None);
             }
         }
