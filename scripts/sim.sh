@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Runs whole clusters in simulation, one history per seed, until one breaks its word.
 #
+#   ./scripts/sim.sh --minutes N [--from SEED]  the swarm, on all cores, from a random seed on: each draws its features and
+#                                               faults. Ends with the coverage, and with the failures by kind
+#   ./scripts/sim.sh --swarm N [--from SEED]    N seeds of the swarm
 #   ./scripts/sim.sh --seeds N [--from SEED]    N seeds, from SEED (default 1) on
 #   ./scripts/sim.sh --steady N [--from SEED]   N runs of half a minute in which nobody dies: nobody may be fenced
 #   ./scripts/sim.sh --slow N [--from SEED]     N runs on slow disks: no election, no fencing, no commit that waits for them
@@ -13,7 +16,7 @@
 #                                               every fourth has unclean elections instead
 #   ./scripts/sim.sh --streams N [--from SEED]  N runs of a streams group whose instances come, go, die and freeze, beside the
 #                                               usual faults
-#   ./scripts/sim.sh --seed SEED                one seed again; its timeline goes to sim-SEED.txt
+#   ./scripts/sim.sh [--test NAME] --seed SEED  one seed again; its timeline goes to sim-SEED.txt
 #
 # With --twice each seed is played again, and has to give the same timeline.
 #
@@ -24,7 +27,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-usage() { sed -n '2,23s/^# \{0,1\}//p' "$0" >&2; exit 2; }
+usage() { sed -n '2,26s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 
 number() {
   case "${2:-}" in
@@ -36,6 +39,12 @@ test=acknowledged_records_survive
 while [ $# -gt 0 ]; do
   case "$1" in
     --seeds) number "$@"; export OTTLA_SIM_SEEDS=$2; shift 2 ;;
+    --minutes)
+      number "$@"
+      export OTTLA_SIM_MINUTES=$2 OTTLA_SIM_FROM=${OTTLA_SIM_FROM:-$((RANDOM * 32768 + RANDOM))}
+      test=swarm_keeps; shift 2 ;;
+    --swarm) number "$@"; export OTTLA_SIM_SEEDS=$2; test=swarm_keeps; shift 2 ;;
+    --test) [ $# -ge 2 ] || usage; test=$2; shift 2 ;;
     --steady) number "$@"; export OTTLA_SIM_SEEDS=$2; test=no_live_broker; shift 2 ;;
     --slow) number "$@"; export OTTLA_SIM_SEEDS=$2; test=slow_disks_cost; shift 2 ;;
     --kafka) number "$@"; export OTTLA_SIM_SEEDS=$2; test=round_trips_to_kafka; shift 2 ;;
@@ -50,7 +59,7 @@ while [ $# -gt 0 ]; do
     *) usage ;;
   esac
 done
-[ -n "${OTTLA_SIM_SEEDS:-}${OTTLA_SIM_SEED:-}" ] || usage
+[ -n "${OTTLA_SIM_SEEDS:-}${OTTLA_SIM_SEED:-}${OTTLA_SIM_MINUTES:-}" ] || usage
 # Optimised a little, with all assertions: four times as many seeds in the same time.
 export CARGO_PROFILE_TEST_OPT_LEVEL=${CARGO_PROFILE_TEST_OPT_LEVEL:-1}
 exec cargo test --locked -p ottla-sim "$test" -- --nocapture

@@ -127,14 +127,8 @@ deny() {
   fi
 }
 
-# Seeds that nobody has chosen, of each kind of simulation.
-seeds() {
-  local failed=0 from=$((RANDOM * 32768 + RANDOM)) kind
-  for kind in seeds tiering queues streams mirror kafka; do
-    ./scripts/sim.sh "--$kind" 300 --from "$from" || failed=1
-  done
-  return $failed
-}
+# Seeds that nobody has chosen.
+seeds() { ./scripts/sim.sh --minutes "${SIM_MINUTES:-120}"; }
 
 planted() { ./scripts/planted.sh; }
 takeover() { ./tests/takeover/run.sh; }

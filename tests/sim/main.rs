@@ -11,11 +11,12 @@
 //! - [`streams`]: a Kafka Streams application whose instances come and go
 //! - [`tiering`]: topics whose old records lie in an object store that fails too
 //! - [`invariants`]: conditions that must hold at every moment
+//! - [`outage`]: the others serve while one node keeps its faults; [`leaks`]: deleted topics leave nothing behind
+//! - [`options`]: what a run is about; [`swarm`]: runs that mix all of it
 //! - [`run`]: one seed from beginning to end; [`ending`]: the recovery, and the final contents of
 //!   the logs
-//! - [`seeds`]: many seeds, and the report of a failure
+//! - [`seeds`]: many seeds, and the report of a failure; [`coverage`]: the rare branches that they reach
 //! - [`trace`]: the timeline; [`panics`]: tasks that panic
-//! - [`planted`]: bugs that all this has to find
 //!
 //! Two things do not follow from the seed by themselves. If a member cannot be reached, openraft
 //! waits for the end of a pause or for news, and if both come at once it takes one at random: tokio
@@ -25,7 +26,7 @@
 //!
 //! `OTTLA_SIM_SEED=n cargo test --locked --test sim` plays one seed again;
 //! `OTTLA_SIM_TIMELINE=path` writes its timeline there, and `OTTLA_SIM_LOG=ottla=debug` makes it
-//! say more. `OTTLA_SIM_SEEDS=n` runs n seeds, from `OTTLA_SIM_FROM` on; with `OTTLA_SIM_STOP=1` no
+//! say more. `OTTLA_SIM_SEEDS=n` runs n seeds and `OTTLA_SIM_MINUTES=n` as many as fit, from `OTTLA_SIM_FROM` on; with `OTTLA_SIM_STOP=1` no
 //! seed begins after a failure. `OTTLA_SIM_EVERY_STEP=1` crashes round trips at every call to a disk.
 //! `OTTLA_SIM_TWICE=1` plays each seed twice, and compares the timelines. See `scripts/sim.sh`.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
@@ -35,23 +36,27 @@ mod checker;
 #[path = "checker/tests/mod.rs"]
 mod checker_tests;
 mod client;
+mod coverage;
 mod ending;
 mod faults;
 mod invariants;
+mod leaks;
 mod mirror;
+mod options;
+mod outage;
 mod panics;
-mod planted;
 mod queues;
 mod round_trip;
 mod run;
 mod seeds;
 mod streams;
+mod swarm;
 mod tiering;
 mod trace;
 mod workload;
 mod world;
 
-use run::Options;
+use options::Options;
 
 /// Number of seeds that `acknowledged_records_survive_faults` runs. `same_seed_gives_the_same_history` takes the next two.
 const SEEDS: u64 = 6;
@@ -79,6 +84,11 @@ fn same_seed_gives_the_same_history() {
 #[test]
 fn acknowledged_records_survive_faults() {
     seeds::run_all(Options::of, SEEDS);
+}
+
+#[test]
+fn swarm_keeps_every_promise() {
+    seeds::run_all(swarm::options, 3);
 }
 
 #[test]

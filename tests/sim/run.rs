@@ -1,10 +1,11 @@
 //! One run: a seed, a cluster, clients, faults, and the outcome.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
+use ottla_types::coverage;
 use ottla_types::random::mix;
 use turmoil::Sim;
 
@@ -12,22 +13,19 @@ use crate::checker::{self, report::Report};
 use crate::ending;
 use crate::faults::Faults;
 use crate::invariants::Invariants;
-use crate::mirror::plan::MirrorPlan;
+use crate::leaks::Leaks;
 use crate::mirror::{self, Mirroring};
+use crate::options::Options;
+use crate::outage::Outage;
 use crate::panics;
-use crate::queues::plan::QueuePlan;
 use crate::queues::{self, Queue};
 use crate::round_trip::RoundTrips;
-use crate::streams::plan::StreamsPlan;
 use crate::streams::{self, Application};
-use crate::tiering::plan::{Retention, TieringPlan};
 use crate::tiering::{self, Tiers};
 use crate::trace::{self, Trace};
 use crate::workload::lost_disk;
-use crate::workload::plan::{Plan, Sending};
 use crate::workload::recorder::Recorder;
-use crate::workload::transactional::Generation;
-use crate::workload::{Surroundings, clients, rules};
+use crate::workload::{Surroundings, clients};
 use crate::world::copies::Copies;
 use crate::world::machine::Machine;
 use crate::world::network::{Links, Power};
@@ -45,358 +43,11 @@ const LOOK_AGAIN: Duration = Duration::from_millis(100);
 /// The time between two looks for processes that have stopped by themselves.
 const SUPERVISION: Duration = Duration::from_millis(10);
 
-/// The time for which clients work in a steady run.
-const STEADY: Duration = Duration::from_secs(30);
-
 /// The time when copies of the nodes are started.
 const COPIED: Duration = Duration::from_secs(3);
 
 /// The time until a stopped process is started again.
 const RESTART: Duration = Duration::from_millis(700);
-
-#[derive(Debug, Clone)]
-pub struct Options {
-    pub seed: u64,
-    /// The number of nodes. The last of four is a broker only, and joins later.
-    pub nodes: i32,
-    /// The work of the clients.
-    pub plan: Plan,
-    /// The time for which clients work.
-    pub working: Duration,
-    /// True if there are faults while clients work.
-    pub faults: bool,
-    /// True if faults come in an order that does harm, not at random.
-    pub scripted: bool,
-    /// True if one disk is full for a while, and nothing else fails.
-    pub fills: bool,
-    /// True if nobody can connect to the active controller for a while, and nothing else fails.
-    pub walled: bool,
-    /// True if all disks are slow for good, and nothing fails.
-    pub slow_disks: bool,
-    /// True if copies of all nodes are started beside them, and nothing else fails.
-    pub copied: bool,
-    /// True if nothing fails for longer than a broker's session allows: then no broker may be
-    /// fenced.
-    pub steady: bool,
-    /// True if records are flushed before they are acknowledged.
-    pub flush: bool,
-    /// True if segments are so short that most are sealed: those can rot, and are scrubbed.
-    pub rolls: bool,
-    /// True if intervals are so short that slow events, too, come within a run.
-    pub hasty: bool,
-    /// The longest delay of blocking work while no disk is slow.
-    pub disk: Duration,
-    /// True if some nodes run the previous release, and features are raised and lowered.
-    pub mixed: bool,
-    /// The number of times that the cluster goes to Kafka and back, while nothing else fails.
-    pub round_trips: u32,
-    /// The move, if the clients' topic is mirrored from another cluster.
-    pub mirror: Option<MirrorPlan>,
-    /// The share group, if one works on the clients' topic.
-    pub queue: Option<QueuePlan>,
-    /// The Kafka Streams application, if one reads the clients' topic.
-    pub streams: Option<StreamsPlan>,
-}
-
-impl Options {
-    /// Returns the number of voters: the nodes up to this one.
-    fn voters(&self) -> i32 {
-        if self.joins_late().is_some() { self.nodes - 1 } else { self.nodes }
-    }
-
-    /// Returns the node that joins only once the cluster is at work.
-    pub fn joins_late(&self) -> Option<i32> {
-        (self.nodes == 4).then_some(4)
-    }
-
-    /// Returns the properties of a cluster that soon balances and heals itself. There has to be a node
-    /// more than there are replicas.
-    fn balance(&self) -> &'static str {
-        match self.joins_late() {
-            Some(_) => {
-                "ottla.balance=automatic\nottla.balance.after.ms=400\n\
-                 ottla.balance.heal.after.ms=800\n"
-            }
-            None => "",
-        }
-    }
-
-    /// Returns the usual run of that seed: mostly three nodes, each of which has all data.
-    pub fn of(seed: u64) -> Options {
-        match mix(seed ^ 0x510e) % 16 {
-            0 => Options::slow_disks(seed),
-            _ => Options::drawn(seed),
-        }
-    }
-
-    /// Returns a run of three nodes on slow disks, whose old records are read and deleted.
-    pub fn slow_disks(seed: u64) -> Options {
-        let Plan { members, transactional, .. } = Plan::of(seed);
-        let producers = vec![Sending::Once, Sending::Idempotent];
-        let plan = Plan {
-            partitions: 3,
-            producers,
-            members,
-            transactional,
-            upkeep: true,
-            ..Plan::quiet()
-        };
-        let working = Duration::from_secs(7);
-        let steady = Options::steady(seed);
-        Options {
-            plan,
-            working,
-            faults: false,
-            steady: false,
-            slow_disks: true,
-            flush: false,
-            rolls: true,
-            ..steady
-        }
-    }
-
-    fn drawn(seed: u64) -> Options {
-        let nodes = match mix(seed ^ 0x0de5) % 32 {
-            0..22 => 3,
-            22..28 => 4,
-            28..31 => 5,
-            _ => 7,
-        };
-        let (working, flush) = (Duration::from_secs(8), mix(seed).is_multiple_of(3));
-        let rolls = mix(seed ^ 0x5e9).is_multiple_of(2);
-        let lot = mix(seed ^ 0xca1f) % 16;
-        let (faults, fills, copied, walled) = (lot > 3, lot == 1, lot == 2, lot == 3);
-        let scripted = faults && mix(seed ^ 0x5ce7).is_multiple_of(4);
-        let hasty = scripted || mix(seed ^ 0x4a57).is_multiple_of(2);
-        let disk = Duration::from_micros([0, 300, 3_000, 12_000][mix(seed ^ 0xd15c) as usize % 4]);
-        // An upgrade takes nodes down.
-        let mixed = faults && !scripted && mix(seed ^ 0xb11d).is_multiple_of(3);
-        let mut plan = Plan { raises: mixed, ..Plan::of(seed) };
-        // Nodes of the previous release know no rules.
-        plan.rules &= !mixed;
-        // Nor can their quorum be changed.
-        plan.votes &= !mixed && !copied && !walled;
-        if scripted {
-            plan.follow_scripts();
-            plan.reassigns = false;
-            plan.votes = false;
-        }
-        Options {
-            seed,
-            nodes,
-            plan,
-            working,
-            faults,
-            scripted,
-            fills,
-            walled,
-            slow_disks: false,
-            copied,
-            steady: false,
-            flush,
-            rolls,
-            hasty,
-            disk,
-            mixed,
-            round_trips: 0,
-            mirror: None,
-            queue: None,
-            streams: None,
-        }
-    }
-
-    /// Returns a long run of three nodes in which no process dies. Processes and disks stand still
-    /// now and then.
-    pub fn steady(seed: u64) -> Options {
-        Options {
-            nodes: 3,
-            plan: Plan::quiet(),
-            working: STEADY,
-            faults: true,
-            scripted: false,
-            fills: false,
-            walled: false,
-            copied: false,
-            steady: true,
-            hasty: false,
-            mixed: false,
-            ..Options::drawn(seed)
-        }
-    }
-
-    /// Returns a run in which the cluster goes to Kafka and back twice. Its clients take their time: the
-    /// run is long, and few records show as much as many.
-    pub fn round_trips(seed: u64) -> Options {
-        let Plan { members, upkeep, rules, .. } = Plan::of(seed);
-        let generation = [Generation::Old, Generation::New][mix(seed ^ 0x9e4) as usize % 2];
-        let plan = Plan {
-            partitions: 2,
-            producers: vec![Sending::Once, Sending::Idempotent],
-            members: members.into_iter().take(1).collect(),
-            transactional: vec![generation],
-            upkeep,
-            rules,
-            visits_kafka: true,
-            leisure: 20,
-            ..Plan::quiet()
-        };
-        Options {
-            nodes: if mix(seed ^ 0x0de5).is_multiple_of(8) { 5 } else { 3 },
-            plan,
-            working: Duration::from_secs(9),
-            faults: false,
-            steady: false,
-            rolls: true,
-            disk: Duration::from_micros([0, 300, 3_000][mix(seed ^ 0xd15c) as usize % 3]),
-            round_trips: 2,
-            ..Options::steady(seed)
-        }
-    }
-
-    /// Returns a run in which the clients' topic is mirrored from another cluster, and promoted.
-    pub fn mirror(seed: u64) -> Options {
-        let drawn = Options::drawn(seed);
-        let generation = [Generation::Old, Generation::New][mix(seed ^ 0x9e4) as usize % 2];
-        let plan = Plan {
-            partitions: drawn.plan.partitions.min(2),
-            members: drawn.plan.members.iter().copied().take(1).collect(),
-            transactional: vec![generation],
-            moves: drawn.plan.moves,
-            reassigns: drawn.plan.reassigns,
-            leisure: 15,
-            ..Plan::quiet()
-        };
-        Options {
-            nodes: drawn.nodes.min(4),
-            plan,
-            // It lasts until a while after the promotion.
-            working: Duration::ZERO,
-            faults: !seed.is_multiple_of(16),
-            scripted: false,
-            fills: false,
-            walled: false,
-            copied: false,
-            mixed: false,
-            mirror: Some(MirrorPlan::of(seed)),
-            ..drawn
-        }
-    }
-
-    /// Returns a run in which a share group works on the clients' topic. Leaders move in all of them.
-    pub fn queues(seed: u64) -> Options {
-        let (drawn, queue) = (Options::drawn(seed), QueuePlan::of(seed));
-        let scripted = drawn.scripted && !queue.deposes && !queue.has_crowd;
-        let generation = [Generation::Old, Generation::New][mix(seed ^ 0x9e4) as usize % 2];
-        let plan = Plan {
-            partitions: drawn.plan.partitions.min(if queue.has_crowd { 1 } else { 3 }),
-            producers: vec![Sending::Once, Sending::Idempotent],
-            readers: 0,
-            transactional: vec![generation],
-            upkeep: drawn.plan.upkeep,
-            moves: true,
-            reassigns: queue.deposes || queue.has_crowd || (!scripted && drawn.plan.reassigns),
-            reassign_pause_ms: if queue.deposes { 300 } else { 1_000 },
-            leisure: 12,
-            extras: queue.extras,
-            ..Plan::quiet()
-        };
-        Options {
-            nodes: drawn.nodes.min(4),
-            plan,
-            working: Duration::from_secs(6),
-            faults: scripted || !seed.is_multiple_of(16),
-            scripted,
-            fills: false,
-            walled: false,
-            copied: false,
-            mixed: false,
-            queue: Some(queue),
-            ..drawn
-        }
-    }
-
-    /// Returns a run of three nodes with a Kafka Streams application. Few records are written: it reads none.
-    pub fn streams(seed: u64) -> Options {
-        let (drawn, streams) = (Options::drawn(seed), StreamsPlan::of(seed));
-        let plan = Plan {
-            partitions: streams.partitions,
-            producers: vec![Sending::Idempotent],
-            readers: 0,
-            moves: drawn.plan.moves,
-            leisure: 40,
-            ..Plan::quiet()
-        };
-        Options {
-            plan,
-            working: Duration::from_secs(6),
-            faults: !seed.is_multiple_of(16),
-            steady: false,
-            hasty: drawn.hasty,
-            streams: Some(streams),
-            ..Options::steady(seed)
-        }
-    }
-
-    /// Returns a run whose topics are tiered. Where elections are unclean, a lost marker would leave its
-    /// transaction open for good, and deleted records would come back: those runs have neither.
-    pub fn tiering(seed: u64) -> Options {
-        let (drawn, tiering) = (Options::drawn(seed), TieringPlan::of(seed));
-        let is_clean = !tiering.is_unclean;
-        let scripted = drawn.scripted && is_clean;
-        let generation = [Generation::Old, Generation::New][mix(seed ^ 0x9e4) as usize % 2];
-        let plan = Plan {
-            partitions: drawn.plan.partitions.min(2),
-            producers: vec![Sending::Once, Sending::Idempotent],
-            members: drawn.plan.members.iter().copied().take(usize::from(is_clean)).collect(),
-            transactional: is_clean.then_some(generation).into_iter().collect(),
-            founders: u32::from(is_clean && drawn.plan.founders > 1),
-            upkeep: is_clean && (drawn.plan.upkeep || tiering.retention != Retention::Forever),
-            moves: drawn.plan.moves,
-            reassigns: is_clean && drawn.plan.reassigns,
-            leisure: 10,
-            tiering: Some(tiering),
-            ..Plan::quiet()
-        };
-        Options {
-            nodes: drawn.nodes.min(if is_clean { 4 } else { 3 }),
-            plan,
-            working: Duration::from_secs(if is_clean { 7 } else { 9 }),
-            faults: true,
-            scripted,
-            fills: false,
-            walled: false,
-            copied: false,
-            hasty: drawn.hasty || !is_clean,
-            mixed: false,
-            ..drawn
-        }
-    }
-
-    /// Returns the properties that all nodes have in addition.
-    fn properties(&self) -> String {
-        // Set on the brokers, so that internal topics have it, too.
-        let flush = if self.flush { "log.flush.interval.messages=1\n" } else { "" };
-        let rolls = if self.rolls { "log.roll.ms=1500\n" } else { "" };
-        let hasty = match self.hasty {
-            true => {
-                "replica.lag.time.max.ms=1500\nleader.imbalance.check.interval.seconds=1\n\
-                 ottla.quorum.snapshot.entries=20\n"
-            }
-            false => "",
-        };
-        // A follower that has to catch up then gets one part after the other.
-        let slowly = match self.scripted {
-            true => "replica.fetch.max.bytes=300\nreplica.fetch.response.max.bytes=600\n",
-            false => "",
-        };
-        let rules = if self.plan.rules { rules::PROPERTIES } else { "" };
-        let balance = self.balance();
-        let queue = self.queue.as_ref().map(QueuePlan::properties).unwrap_or_default();
-        let tiering = self.plan.tiering.as_ref().map(TieringPlan::properties).unwrap_or_default();
-        let streams = self.streams.as_ref().map(StreamsPlan::properties).unwrap_or_default();
-        format!("{flush}{rolls}{hasty}{slowly}{rules}{balance}{queue}{tiering}{streams}")
-    }
-}
 
 #[derive(Debug)]
 pub struct Outcome {
@@ -408,6 +59,8 @@ pub struct Outcome {
     pub complaint: Option<String>,
     /// The allowed anomalies.
     pub report: Report,
+    /// The coverage marks that were reached.
+    pub marks: BTreeSet<&'static str>,
 }
 
 /// Runs it to its end. A panic, which ends a simulated machine's runtime, counts as a complaint.
@@ -434,6 +87,7 @@ pub fn run(options: &Options) -> Outcome {
         simulated: trace.now(),
         complaint,
         report,
+        marks: coverage::take(),
     }
 }
 
@@ -459,6 +113,7 @@ struct Run<'a> {
 impl Run<'_> {
     fn new(options: &Options, trace: &Arc<Trace>, recorder: &Arc<Recorder>) -> Self {
         let links = Arc::<Links>::default();
+        trace.note("run", format_args!("{:?}", options.weights));
         let mut sim = turmoil::Builder::new()
             .rng_seed(mix(options.seed))
             .epoch(UNIX_EPOCH)
@@ -469,7 +124,9 @@ impl Run<'_> {
             .enable_random_order()
             .build();
         let machines: Vec<_> = (1..=options.nodes)
-            .map(|id| Machine::new(id, (mix(options.seed), options.mixed), &links, trace))
+            .map(|id| {
+                Machine::new(id, (mix(options.seed), options.old_build.clone()), &links, trace)
+            })
             .collect();
         let mut configurations = Vec::new();
         for machine in &machines {
@@ -564,6 +221,9 @@ impl Run<'_> {
             self.tiers.iter_mut().for_each(Tiers::act);
             was_calm = is_calm;
         }
+        if self.options.has_outage {
+            self.serve_through_an_outage()?;
+        }
         self.faults.end(&mut self.sim, &self.machines, &self.around);
         self.upgrade();
         self.around.trace.note("run", "nothing fails any more");
@@ -610,10 +270,41 @@ impl Run<'_> {
             tiers.add_remote_records(&mut history)?;
         }
         let report = checker::check(&history);
-        match report.failures()[..] {
-            [] => Ok(report),
-            _ => Err(report.explain(&history, |process| self.around.recorder.name(process))),
+        if !report.failures().is_empty() {
+            return Err(report.explain(&history, |process| self.around.recorder.name(process)));
         }
+        if self.options.looks_for_leaks {
+            self.look_for_leaks()?;
+        }
+        Ok(report)
+    }
+
+    fn serve_through_an_outage(&mut self) -> Result<(), String> {
+        let node = self.faults.end_but_for_one_node(&mut self.sim, &self.machines, &self.around);
+        let outage = Outage::start(node, &mut self.sim, &self.around);
+        while !outage.is_mastered(&self.machines)? {
+            self.faults.bury(&mut self.sim, &self.machines, &self.around);
+            self.pass(SUPERVISION)?;
+        }
+        // Its client has to end before the others are told that the faults are over.
+        outage.end();
+        while !self.step()? {}
+        Ok(())
+    }
+
+    fn look_for_leaks(&mut self) -> Result<(), String> {
+        (self.queue, self.application) = (None, None);
+        for client in
+            self.around.clients.iter().filter(|it| !clients::MACHINES.contains(&it.as_str()))
+        {
+            self.around.links.set_power(client, Power::Off);
+            self.around.trace.quietly(|| self.sim.crash(client.as_str()));
+        }
+        let leaks = Leaks::start(&mut self.sim, &self.machines, &self.around);
+        while !leaks.are_gone(&self.machines, self.tiers.as_ref())? {
+            self.pass(LOOK_AGAIN)?;
+        }
+        Ok(())
     }
 
     fn give_up_replaced_disks(&mut self) {
@@ -644,6 +335,9 @@ impl Run<'_> {
         let until = self.around.trace.now() + time;
         while self.around.trace.now() < until {
             self.step()?;
+        }
+        if let Some(tiers) = self.tiers.as_mut().filter(|_| self.faults.has_restored()) {
+            tiers.remove_named_markers();
         }
         Ok(())
     }

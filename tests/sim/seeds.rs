@@ -7,11 +7,19 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use crate::checker::report::{Allowed, Anomaly, Report};
+use crate::coverage::Coverage;
+use crate::options::Options;
 use crate::panics;
-use crate::run::{self, Options, Outcome};
+use crate::run::{self, Outcome};
 
 /// The lines of the timeline that a failure shows; the rest is written on demand.
 const SHOWN_LINES: usize = 120;
+
+/// Fewer seeds say little about coverage.
+const COVERAGE_FROM: u64 = 50;
+
+/// The number of words without digits by which complaints are told apart.
+const KIND_WORDS: usize = 9;
 
 /// Returns the seed that was asked for by itself, if any.
 pub fn only() -> Option<u64> {
@@ -34,10 +42,14 @@ pub fn run_all(options: fn(u64) -> Options, usually: u64) {
     // The thread has the name of the test.
     let thread = std::thread::current();
     let test = thread.name().unwrap_or_default();
+    let limit = number("OTTLA_SIM_MINUTES").map(|minutes| Duration::from_secs(minutes * 60));
     let count = match only() {
         Some(_) => 1,
-        None => number("OTTLA_SIM_SEEDS").unwrap_or(usually),
+        None => {
+            number("OTTLA_SIM_SEEDS").unwrap_or(if limit.is_some() { u64::MAX } else { usually })
+        }
     };
+    let (coverage, played) = (Mutex::new(Coverage::of_source()), AtomicU64::new(0));
     let (from, next) = (first(), AtomicU64::new(0));
     let (failures, operations) = (Mutex::new(BTreeMap::new()), AtomicU64::new(0));
     let stops = std::env::var_os("OTTLA_SIM_STOP").is_some();
@@ -48,11 +60,12 @@ pub fn run_all(options: fn(u64) -> Options, usually: u64) {
         let threads = std::thread::available_parallelism().map_or(1, usize::from);
         for _ in 0..threads.min(usize::try_from(count).unwrap_or(1)) {
             scope.spawn(|| {
-                loop {
+                while limit.is_none_or(|limit| began.elapsed() < limit) {
                     let seed = from + next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= from + count || (stops && !failures.lock().is_empty()) {
+                    if seed - from >= count || (stops && !failures.lock().is_empty()) {
                         break;
                     }
+                    played.fetch_add(1, Ordering::Relaxed);
                     let before = cpu_ns();
                     let mut outcome = run::run(&options(seed));
                     if is_twice && outcome.complaint.is_none() {
@@ -63,33 +76,67 @@ pub fn run_all(options: fn(u64) -> Options, usually: u64) {
                     *simulated.lock() += outcome.simulated;
                     println!("{}", summary(seed, &outcome));
                     add(&mut allowed.lock(), &outcome.report);
+                    coverage.lock().add(seed, &outcome.marks);
                     if count == 1
                         && let Ok(path) = std::env::var("OTTLA_SIM_TIMELINE")
                     {
                         std::fs::write(&path, outcome.lines.join("\n")).unwrap();
                     }
-                    if outcome.complaint.is_some() {
-                        failures.lock().insert(seed, report(test, seed, &outcome));
+                    if let Some(complaint) = &outcome.complaint {
+                        let failure = (complaint.clone(), report(test, seed, &outcome));
+                        failures.lock().insert(seed, failure);
                     }
                 }
             });
         }
     });
-    let seconds = began.elapsed().as_secs_f64();
+    let (seconds, count) = (began.elapsed().as_secs_f64(), played.into_inner());
+    if count >= COVERAGE_FROM {
+        print!("{}", coverage.into_inner());
+    }
     for ((anomaly, why), count) in allowed.into_inner() {
         println!("{anomaly:?}: {count}, allowed ({why:?})");
     }
     let (operations, cpu) = (operations.into_inner(), cpu.into_inner() as f64 / 1e9);
     println!(
-        "{count} seeds, {:.2} simulated hours, {operations} operations in {seconds:.1} s, {:.0} per second of \
+        "{count} seeds from {from} on, {:.2} simulated hours, {operations} operations in {seconds:.1} s, {:.0} per second of \
          {cpu:.1} s of CPU time",
         simulated.into_inner().as_secs_f64() / 3_600.0,
         operations as f64 / cpu
     );
     let failures = failures.into_inner();
-    if let Some(first) = failures.values().next() {
-        panic!("{} of {count} seeds failed; the first:\n{first}", failures.len());
+    if let Some((_, first)) = failures.values().next() {
+        let kinds =
+            by_kind(test, failures.iter().map(|(seed, (complaint, _))| (*seed, &**complaint)));
+        panic!("the first failure:\n{first}\n{} of {count} seeds failed:\n{kinds}", failures.len());
     }
+}
+
+/// Lists failures whose complaints begin with the same words, each with the command that plays the first again.
+fn by_kind<'a>(test: &str, failures: impl Iterator<Item = (u64, &'a str)>) -> String {
+    let mut kinds: BTreeMap<Vec<&str>, (&str, Vec<u64>)> = BTreeMap::new();
+    for (seed, complaint) in failures {
+        let line = complaint.lines().next().unwrap_or_default();
+        let words = line.split(' ').filter(|word| !word.contains(|it: char| it.is_ascii_digit()));
+        kinds.entry(words.take(KIND_WORDS).collect()).or_insert((line, Vec::new())).1.push(seed);
+    }
+    let listed = |(line, seeds): (&str, Vec<u64>)| {
+        format!("\n{line}\n  seeds {seeds:?}\n  {}\n", command(test, seeds[0]))
+    };
+    kinds.into_values().map(listed).collect()
+}
+
+fn command(test: &str, seed: u64) -> String {
+    format!("./scripts/sim.sh --test {test} --seed {seed}")
+}
+
+#[test]
+fn failures_that_differ_only_in_numbers_are_one_kind() {
+    let failures =
+        [(4, "n1: orders-0 ends at 7"), (5, "LostWrite: 3\nmore"), (9, "n2: orders-1 ends at 80")];
+    let expected = "\nLostWrite: 3\n  seeds [5]\n  ./scripts/sim.sh --test t --seed 5\n\
+                    \nn1: orders-0 ends at 7\n  seeds [4, 9]\n  ./scripts/sim.sh --test t --seed 4\n";
+    assert_eq!(by_kind("t", failures.into_iter()), expected);
 }
 
 /// Says where two runs of one seed begin to differ, if they do.
@@ -135,9 +182,9 @@ pub fn report(test: &str, seed: u64, outcome: &Outcome) -> String {
     let lines = &outcome.lines;
     let from = lines.len().saturating_sub(SHOWN_LINES);
     format!(
-        "seed {seed}: {}\n\nplay it again:\n  OTTLA_SIM_SEED={seed} OTTLA_SIM_TIMELINE=timeline.txt \
-         cargo test --locked --test sim {test}\n\nthe end of its timeline, after {from} lines:\n{}\n",
+        "seed {seed}: {}\n\nplay it again:\n  {}\n\nthe end of its timeline, after {from} lines:\n{}\n",
         outcome.complaint.as_deref().unwrap_or("ok"),
+        command(test, seed),
         lines[from..].join("\n")
     )
 }

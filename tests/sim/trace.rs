@@ -49,6 +49,11 @@ impl Trace {
         self.lines.lock().push(line);
     }
 
+    /// Returns the lines from that one on.
+    pub fn lines_from(&self, first: usize) -> Vec<String> {
+        self.lines.lock()[first..].to_vec()
+    }
+
     pub fn lines(&self) -> Vec<String> {
         self.lines.lock().clone()
     }

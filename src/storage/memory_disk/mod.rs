@@ -8,6 +8,7 @@ mod file_content;
 mod seeded;
 mod tree;
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, IoSlice};
 use std::ops::Range;
@@ -97,6 +98,8 @@ struct State {
     is_full_for_now: bool,
     unreadable: BTreeSet<NodeId>,
     open_files: usize,
+    /// The path by which each open file was first opened, and the number of its handles.
+    handles: BTreeMap<NodeId, (PathBuf, usize)>,
     most_open_files: Option<usize>,
     operations: u64,
     counts: BTreeMap<Operation, u64>,
@@ -257,6 +260,11 @@ impl MemoryDisk {
         of_file.map(|(_, range)| range.clone()).collect()
     }
 
+    /// The paths by which the files that are open were opened. They may have been removed since.
+    pub fn open_paths(&self) -> Vec<PathBuf> {
+        self.state.lock().handles.values().map(|(path, _)| path.clone()).collect()
+    }
+
     /// The space reserved for a file; 0 if there is none or no such file.
     pub fn allocated_bytes(&self, path: &Path) -> u64 {
         let state = self.state.lock();
@@ -279,6 +287,7 @@ impl MemoryDisk {
         state.life += 1;
         state.locks.clear();
         (state.open_files, state.most_open_files) = (0, None);
+        state.handles.clear();
         state.fail_in.clear();
         (state.fails_for_good, state.fails_for_good_in) = (false, None);
         if std::mem::take(&mut state.is_full_for_now) {
@@ -375,6 +384,7 @@ impl Disk for MemoryDisk {
             state.change()?;
         }
         state.open_files += 1;
+        state.handles.entry(id).or_insert_with(|| (path.to_owned(), 0)).1 += 1;
         let (state, path) = (self.state.clone(), path.to_owned());
         Ok(Arc::new(MemoryFile { state, life: self.life, id, path, writable }))
     }
@@ -534,6 +544,12 @@ impl Drop for MemoryFile {
         let mut state = self.state.lock();
         if state.life == self.life {
             state.open_files -= 1;
+            if let Entry::Occupied(mut handles) = state.handles.entry(self.id) {
+                handles.get_mut().1 -= 1;
+                if handles.get().1 == 0 {
+                    handles.remove();
+                }
+            }
         }
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ottla_types::Random;
 
+use super::weights::Family;
 use crate::workload::Surroundings;
 use crate::world::machine::Machine;
 use crate::world::stall::{Load, Stall, Which};
@@ -31,6 +32,8 @@ pub enum Kind {
     Detached(i32),
     /// The machine comes back with empty disks.
     DisksReplaced(i32),
+    /// The machine comes back with a snapshot of its disks from early in the run.
+    DisksRestored(i32),
     /// A bit flips in a sealed segment. The random number selects it.
     Rotten(i32, u64),
     /// Links (from, to) let nothing through, or nothing of that service. Everything arrives later.
@@ -62,6 +65,7 @@ pub enum Kind {
 impl Kind {
     /// Draws a fault on that machine.
     pub fn draw(
+        family: Family,
         random: &dyn Random,
         machine: &Machine,
         machines: &[Arc<Machine>],
@@ -73,36 +77,38 @@ impl Kind {
             let others = others(machine, machines, around);
             others[below(others.len() as u64)].clone()
         };
-        match random.below(32) {
-            0 | 1 => Kind::Killed(id),
-            2 | 16 => Kind::KilledWithin(id, 1 + random.below(60)),
-            3 => Kind::WithoutPower(id),
-            4 => Kind::Detached(id),
-            26 | 27 => Kind::WithoutPowerWithin(id, 1 + random.below(60)),
-            17 | 18 => Kind::Paused(id),
-            5..=7 => Kind::Cut(cut(random, machine, machines, around), None),
+        match family {
+            Family::Kill => Kind::Killed(id),
+            Family::KillWithin => Kind::KilledWithin(id, 1 + random.below(60)),
+            Family::Power => Kind::WithoutPower(id),
+            Family::Detach => Kind::Detached(id),
+            Family::PowerWithin => Kind::WithoutPowerWithin(id, 1 + random.below(60)),
+            Family::Pause => Kind::Paused(id),
+            Family::Cut => Kind::Cut(cut(random, machine, machines, around), None),
             // Brokers go on with each other, and some of them without a controller.
-            28 | 29 => Kind::Cut(cut(random, machine, machines, around), Some(CONTROLLER)),
-            8 => Kind::Reset(machine.name.clone(), other()),
-            9 | 10 => Kind::Delayed(machine.name.clone(), other()),
-            30 | 31 => Kind::Far(machine.name.clone(), other(), [20, 60, 150][below(3)]),
-            21..=25 => {
+            Family::CutControllers => {
+                Kind::Cut(cut(random, machine, machines, around), Some(CONTROLLER))
+            }
+            Family::Reset => Kind::Reset(machine.name.clone(), other()),
+            Family::Delay => Kind::Delayed(machine.name.clone(), other()),
+            Family::Distance => Kind::Far(machine.name.clone(), other(), [20, 60, 150][below(3)]),
+            Family::Stall => {
                 let (here, there) = (machine.name.clone(), other());
                 let (from, to) = if below(2) == 0 { (here, there) } else { (there, here) };
                 let (load, which) = (Load::Everything, Which::Half(random.below(u64::MAX)));
                 Kind::Stalled(Stall { from, to, load, which })
             }
-            11 => {
-                let longest = [5, 50, 400][below(3)];
-                Kind::SlowDisk(id, Duration::from_millis(longest))
+            Family::SlowDisk => Kind::SlowDisk(id, Duration::from_millis([5, 50, 400][below(3)])),
+            Family::Wall => Kind::Walled(id, [None, Some(CONTROLLER)][below(2)]),
+            Family::FailedSync => Kind::FailedSync(id, 1 + random.below(20)),
+            Family::FullDisk => Kind::FullDisk(id),
+            Family::Rot => Kind::Rotten(id, random.below(u64::MAX)),
+            Family::NewDisks => Kind::DisksReplaced(id),
+            Family::OldDisks => Kind::DisksRestored(id),
+            Family::WallClock => {
+                Kind::WallClock(id, [-3_600_000, -1_500, 1_500, 3_600_000][below(4)])
             }
-            15 => Kind::Walled(id, [None, Some(CONTROLLER)][below(2)]),
-            12 => Kind::FailedSync(id, 1 + random.below(20)),
-            13 => Kind::FullDisk(id),
-            19 => Kind::Rotten(id, random.below(u64::MAX)),
-            20 if random.below(4) == 0 => Kind::DisksReplaced(id),
-            14 => Kind::WallClock(id, [-3_600_000, -1_500, 1_500, 3_600_000][below(4)]),
-            _ => Kind::Drift(id, [-20_000, -500, 500, 20_000][below(4)]),
+            Family::Drift => Kind::Drift(id, [-20_000, -500, 500, 20_000][below(4)]),
         }
     }
 
@@ -130,6 +136,7 @@ impl Kind {
             | Kind::Detached(_)
             | Kind::WithoutPowerWithin(..)
             | Kind::DisksReplaced(_)
+            | Kind::DisksRestored(_)
             | Kind::SlowDisk(..)
             | Kind::BusyThreads(..)
             | Kind::Stalled(_) => 4_000,
@@ -148,8 +155,31 @@ impl Kind {
             | Kind::WithoutPower(id)
             | Kind::Detached(id)
             | Kind::WithoutPowerWithin(id, _)
-            | Kind::DisksReplaced(id) => Some(*id),
+            | Kind::DisksReplaced(id)
+            | Kind::DisksRestored(id) => Some(*id),
             _ => None,
+        }
+    }
+
+    /// True if it lasts, and is that node's alone. One broken link is not: the cluster may go on with either end.
+    pub fn is_confined_to(&self, machine: &Machine, machines: &[Arc<Machine>]) -> bool {
+        let is_node = |name: &String| machines.iter().any(|it| it.name == *name);
+        let is_its_link =
+            |a: &String, b: &String| [a, b].contains(&&machine.name) && is_node(a) && is_node(b);
+        match self {
+            Kind::Cut(links, _) => {
+                let is_cut =
+                    |it: &Arc<Machine>| links.iter().any(|(a, b)| [a, b].contains(&&it.name));
+                links.iter().all(|(from, to)| is_its_link(from, to)) && machines.iter().all(is_cut)
+            }
+            Kind::Far(a, b, _) => is_its_link(a, b),
+            Kind::Paused(id)
+            | Kind::Walled(id, _)
+            | Kind::SlowDisk(id, _)
+            | Kind::FullDisk(id)
+            | Kind::WallClock(id, _)
+            | Kind::Drift(id, _) => *id == machine.id,
+            _ => self.takes_down() == Some(machine.id),
         }
     }
 
@@ -160,7 +190,8 @@ impl Kind {
             | Kind::Detached(id)
             | Kind::WithoutPowerWithin(id, _)
             | Kind::FailedSync(id, _)
-            | Kind::DisksReplaced(id) => Some(*id),
+            | Kind::DisksReplaced(id)
+            | Kind::DisksRestored(id) => Some(*id),
             _ => None,
         }
     }

@@ -1,6 +1,7 @@
 //! Faults, drawn from the seed.
 //!
 //! - [`kind`]: the kinds of faults, and their durations
+//! - [`weights`]: how often each comes
 //! - [`losses`]: the machines that may lose data at the moment, so that no promise is broken
 //! - [`scenario`]: in some runs faults come in an order that does harm, not at random
 //!
@@ -9,6 +10,7 @@
 mod kind;
 mod losses;
 mod scenario;
+mod weights;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,13 +22,16 @@ use ottla_types::{Random, TopicPartition};
 use turmoil::Sim;
 
 use crate::ending;
-use crate::run::{LATENCY, Options};
+use crate::options::Options;
+use crate::run::LATENCY;
 use crate::workload::{Surroundings, TOPIC};
 use crate::world::machine::Machine;
 use crate::world::network::Power;
 use kind::{CONTROLLER, Kind};
 use losses::Losses;
 use scenario::{Act, Stage, World};
+use weights::Family;
+pub use weights::Weights;
 
 /// Before this time the cluster forms undisturbed.
 const FROM: Duration = Duration::from_millis(1_500);
@@ -88,7 +93,11 @@ pub struct Faults {
     stage: Option<Stage>,
     /// The node whose disks rot: the copies elsewhere are sound.
     rotten: Option<i32>,
-    /// The node whose disks were replaced.
+    weights: Weights,
+    /// The time when a snapshot of each machine is taken, in runs that may restore one.
+    snapshots_at: Option<Duration>,
+    snapshots: BTreeMap<i32, Machine>,
+    /// The node whose disks were replaced, by new ones or by a snapshot.
     replaced: Option<i32>,
     /// True if the quorum may have shrunk to two voters: then neither can be lost.
     few_voters: bool,
@@ -117,6 +126,12 @@ impl Faults {
             losses: Losses::new(options.flush),
             stage: options.scripted.then(Stage::default),
             rotten: None,
+            weights: options.weights.clone(),
+            snapshots_at: options
+                .weights
+                .has(Family::OldDisks)
+                .then(|| Duration::from_millis(500 + mix(options.seed ^ 0x5a9) % 3_000)),
+            snapshots: BTreeMap::new(),
             replaced: None,
             few_voters: options.plan.votes,
         }
@@ -137,6 +152,10 @@ impl Faults {
             self.stop(&kind, sim, machines, around);
         }
         self.bury(sim, machines, around);
+        if self.snapshots_at.take_if(|at| now >= *at).is_some() {
+            around.trace.note("fault", "snapshots of all disks are taken");
+            self.snapshots = machines.iter().map(|it| (it.id, it.copy(&it.name))).collect();
+        }
         if let Some(id) = self.fills.take_if(|_| now >= FILLS[0]) {
             around.trace.note("fault", format_args!("the disk of n{id} is full"));
             machines.iter().filter(|it| it.id == id).for_each(|it| it.fill_up(OF_OTHERS));
@@ -172,7 +191,8 @@ impl Faults {
         }
         self.next = now + Duration::from_millis(100 + self.random.below(900)) / self.haste;
         let machine = self.strike(machines);
-        let kind = Kind::draw(&*self.random, machine, machines, around);
+        let kind =
+            Kind::draw(self.weights.draw(&*self.random), &*self.random, machine, machines, around);
         if !self.may_begin(&kind, machines) {
             return;
         }
@@ -292,6 +312,28 @@ impl Faults {
         around.links.mend_all();
     }
 
+    /// Ends all faults but those of one node, which is killed if it has none. Returns that node.
+    pub fn end_but_for_one_node(
+        &mut self,
+        sim: &mut Sim<'_>,
+        machines: &[Arc<Machine>],
+        around: &Surroundings,
+    ) -> i32 {
+        // The quorum cannot do without another voter while one has lost its disks.
+        let id = self.replaced.unwrap_or(self.struck);
+        let machine = machines.iter().find(|machine| machine.id == id).unwrap();
+        let lasting = std::mem::take(&mut self.lasting).into_iter();
+        let (kept, ended): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            lasting.partition(|(_, kind)| kind.is_confined_to(machine, machines));
+        ended.values().for_each(|kind| self.stop(kind, sim, machines, around));
+        self.lasting = kept;
+        if self.lasting.is_empty() {
+            self.begin(Kind::Killed(id), LONGEST, sim, machines, around);
+        }
+        around.trace.note("fault", format_args!("for good: {:?}", self.lasting.values()));
+        id
+    }
+
     /// Picks the machine that the next fault hits: often the same as the last one, as troubles come
     /// together.
     fn strike<'a>(&mut self, machines: &'a [Arc<Machine>]) -> &'a Machine {
@@ -306,7 +348,7 @@ impl Faults {
 
     /// Takes down machines whose disk has just broken: the process dies there, or the power has
     /// failed.
-    fn bury(&mut self, sim: &mut Sim<'_>, machines: &[Arc<Machine>], around: &Surroundings) {
+    pub fn bury(&mut self, sim: &mut Sim<'_>, machines: &[Arc<Machine>], around: &Surroundings) {
         for machine in machines {
             if machine.is_dying() && sim.is_host_running(machine.name.as_str()) {
                 let loses_power = |kind: &Kind| matches!(kind, Kind::WithoutPowerWithin(id, _) if *id == machine.id);
@@ -323,6 +365,12 @@ impl Faults {
     /// Returns the node whose disks were replaced.
     pub fn replaced(&self) -> Option<i32> {
         self.replaced
+    }
+
+    /// True if a node was put back to its snapshot.
+    pub fn has_restored(&self) -> bool {
+        !self.snapshots.is_empty()
+            && self.replaced.is_some_and(|id| !self.snapshots.contains_key(&id))
     }
 
     /// True if the machine is meant to be down.
@@ -343,7 +391,8 @@ impl Faults {
                 let is_the_one = self.rotten.is_none_or(|rotten| rotten == *id);
                 return self.replaced.is_none() && is_the_one && self.losses.is_whole(machines);
             }
-            Kind::DisksReplaced(_)
+            Kind::DisksRestored(id) if !self.snapshots.contains_key(id) => return false,
+            Kind::DisksReplaced(_) | Kind::DisksRestored(_)
                 if self.few_voters || self.replaced.is_some() || self.rotten.is_some() =>
             {
                 return false;
@@ -385,6 +434,14 @@ impl Faults {
                 self.replaced = Some(*id);
                 kill(machine, Power::Off, sim, around);
                 machine.replace_disks();
+            }
+            Kind::DisksRestored(id) => {
+                let Some((machine, snapshot)) = on(id).zip(self.snapshots.remove(id)) else {
+                    return;
+                };
+                self.replaced = Some(*id);
+                kill(machine, Power::Off, sim, around);
+                machine.restore(snapshot);
             }
             Kind::Rotten(id, chosen) => {
                 let Some(machine) = on(id) else { return };
@@ -442,7 +499,8 @@ impl Faults {
             | Kind::WithoutPower(id)
             | Kind::Detached(id)
             | Kind::WithoutPowerWithin(id, _)
-            | Kind::DisksReplaced(id) => {
+            | Kind::DisksReplaced(id)
+            | Kind::DisksRestored(id) => {
                 let Some(machine) = on(id) else { return };
                 if sim.is_host_running(machine.name.as_str()) {
                     // The call at which it was to die has not come.

@@ -28,7 +28,7 @@ use ottla_broker::Server;
 use ottla_metadata::Image;
 use ottla_types::{BrokerEpoch, NodeId, PartitionId, TopicId};
 
-use crate::run::Options;
+use crate::options::Options;
 use crate::workload::TOPIC;
 use crate::world::machine::Machine;
 use fencings::Fencings;

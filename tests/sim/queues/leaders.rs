@@ -9,6 +9,7 @@ use ottla_metadata::Image;
 use ottla_types::Offset;
 
 use super::history::{Ahead, Reign};
+use super::logs::Archive;
 use crate::workload::TOPIC;
 use crate::world::machine::Machine;
 
@@ -23,6 +24,7 @@ pub struct Leaders {
     pub log_starts: BTreeMap<i32, Offset>,
     /// The same for the ends of the logs.
     pub log_ends: BTreeMap<i32, Offset>,
+    pub archives: BTreeMap<i32, Archive>,
     /// The sum of all leader epochs in the cluster: it changes with each election.
     epochs: i64,
     pub calm_since: Duration,
@@ -36,8 +38,11 @@ impl Leaders {
             let Some(server) = machine.server() else { continue };
             for replica in server.replicas().map(|all| all.online()).unwrap_or_default() {
                 let place = replica.topic_partition();
-                let led = replica.leadership_epoch().filter(|_| place.topic.as_str() == TOPIC);
-                let Some(epoch) = led else { continue };
+                if place.topic.as_str() != TOPIC {
+                    continue;
+                }
+                self.archives.entry(place.partition.0).or_default().learn(&replica.log());
+                let Some(epoch) = replica.leadership_epoch() else { continue };
                 let (node, partition) = (machine.id, place.partition.0);
                 let ahead = machine.skew.ahead_ms(now);
                 let (until, ahead_ms) = (Duration::MAX, Ahead { least: ahead, most: ahead });

@@ -1,16 +1,15 @@
-//! Reads the group's topic and its dead letters from the leaders' logs.
+//! Reads the group's topic and its dead letters from the replicas' logs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 use std::sync::Arc;
 
 use ottla_log::Log;
-use ottla_record::{Header, Record, batches};
-use ottla_types::{Offset, TimestampMs};
+use ottla_record::{Batch, EndTransactionMarker, Header, Record, RecordError, batches};
+use ottla_types::{Offset, ProducerId, TimestampMs};
 
 use super::history::{Contents, DeadLetter, RecordId};
 use super::plan::{DEAD_LETTERS, GROUP};
-use crate::ending;
 use crate::workload::extras::{DELAY_MS, DELIVER_AT};
 use crate::workload::{TOPIC, recorder};
 use crate::world::machine::Machine;
@@ -24,21 +23,69 @@ pub fn of_leaders(machines: &[Arc<Machine>], topic: &str) -> BTreeMap<i32, Arc<L
     led.map(|replica| (replica.topic_partition().partition.0, replica.log())).collect()
 }
 
-/// Returns the records from `start` on that a group is to get.
-pub fn contents(log: &Log, start: Offset, read_committed: bool) -> Result<Contents, String> {
-    let mut records = read(log, start)?;
-    if read_committed {
-        let committed: BTreeMap<_, _> = ending::read(log, start)?.into_iter().collect();
-        records.retain(|record| committed.contains_key(&record.offset));
+/// The committed records of one partition. They are read as they come: a tiered topic soon has them in the bucket only.
+#[derive(Debug, Default)]
+pub struct Archive {
+    records: BTreeMap<Offset, Record>,
+    aborted: BTreeSet<Offset>,
+    /// The records of each open transaction.
+    open: BTreeMap<ProducerId, Vec<Offset>>,
+    end: Offset,
+}
+
+impl Archive {
+    /// Adds what a replica knows to be committed. What cannot be read there is left to the others.
+    pub fn learn(&mut self, log: &Log) {
+        while self.end < log.high_watermark() {
+            let from = self.end.max(log.log_start_offset());
+            let Ok(slice) = log.read(from, log.high_watermark(), 1 << 20, true) else { return };
+            if batches(&slice.records).try_for_each(|batch| self.add(&batch?)).is_err() {
+                return;
+            }
+            self.end = self.end.max(from);
+            if slice.records.is_empty() {
+                return;
+            }
+        }
     }
-    let mut contents = Contents { start, ..Contents::default() };
-    for record in records {
-        let value = record.value.as_deref().and_then(recorder::read);
-        contents.records.insert(record.offset, value.ok_or("a record that nobody wrote")?);
-        contents.due.extend(due(&record).map(|due| (record.offset, due)));
-        contents.keys.extend(record.key.map(|key| (record.offset, key)));
+
+    fn add(&mut self, batch: &Batch) -> Result<(), RecordError> {
+        batch.verify_crc()?;
+        let (header, records) = (&batch.header, batch.records()?);
+        if header.is_control() {
+            let ended = self.open.remove(&header.producer_id).unwrap_or_default();
+            if EndTransactionMarker::of(&records[0])?.is_some_and(|marker| !marker.committed) {
+                self.aborted.extend(ended);
+            }
+        } else {
+            if header.is_transactional() {
+                let open = self.open.entry(header.producer_id).or_default();
+                open.extend(records.iter().map(|record| record.offset));
+            }
+            self.records.extend(records.into_iter().map(|record| (record.offset, record)));
+        }
+        self.end = header.next_offset();
+        Ok(())
     }
-    Ok(contents)
+
+    /// Returns the records from `start` on that a group is to get.
+    pub fn contents(&self, start: Offset, read_committed: bool) -> Result<Contents, String> {
+        let mut contents = Contents { start, ..Contents::default() };
+        for (offset, record) in self.records.range(start..) {
+            if read_committed && self.aborted.contains(offset) {
+                continue;
+            }
+            let value = record.value.as_deref().and_then(recorder::read);
+            contents.records.insert(*offset, value.ok_or("a record that nobody wrote")?);
+            contents.due.extend(due(record).map(|due| (*offset, due)));
+            contents.keys.extend(record.key.clone().map(|key| (*offset, key)));
+        }
+        Ok(contents)
+    }
+
+    pub fn end(&self) -> Offset {
+        self.end
+    }
 }
 
 /// Reads a record's delay, without the product's help. The leader may have set its timestamp. A negative

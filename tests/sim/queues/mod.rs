@@ -136,8 +136,11 @@ impl Queue {
                 return Err(format!("{name} has {sleepers} sleepers"));
             }
             let log = logs.get(&partition).ok_or(format!("{name} has no leader"))?;
+            let archive = self.leaders.archives.get(&partition);
+            let archive = archive.filter(|archive| archive.end() == log.log_end_offset());
+            let archive = archive.ok_or(format!("{name} cannot be read to its end"))?;
             let from = start.max(self.log_start(partition));
-            let left = logs::contents(log, from, self.scene.plan.settings.read_committed)?;
+            let left = archive.contents(from, self.scene.plan.settings.read_committed)?;
             if !left.records.is_empty() {
                 return Err(format!("{name} has {} records from {from} on", left.records.len()));
             }
@@ -161,10 +164,10 @@ impl Queue {
         history.has_only_short_faults = self.scene.plan.deposes && !self.scene.plan.has_sleepers();
         history.has_crowd = self.scene.plan.has_crowd;
         history.dead_letters = logs::dead_letters(machines)?;
-        for (partition, log) in logs::of_leaders(machines, TOPIC) {
+        for (&partition, archive) in &self.leaders.archives {
             let (start, read_committed) =
                 (self.log_start(partition), history.settings.read_committed);
-            history.contents.insert(partition, logs::contents(&log, start, read_committed)?);
+            history.contents.insert(partition, archive.contents(start, read_committed)?);
         }
         let records: usize = history.contents.values().map(|it| it.records.len()).sum();
         let (letters, calm) = (history.dead_letters.len(), history.calm_since);

@@ -100,9 +100,8 @@ impl Operator {
     }
 
     async fn create_topic(&mut self) -> Result<(), String> {
-        let mut configs = admin::configs(&self.around);
         let name = "errors.deadletterqueue.group.enable".into();
-        configs.push(CreatableTopicConfig { name, value: Some("true".into()) });
+        let configs = vec![CreatableTopicConfig { name, value: Some("true".into()) }];
         let topic = CreatableTopic {
             name: DEAD_LETTERS.into(),
             num_partitions: 2,

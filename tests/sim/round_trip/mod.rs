@@ -38,6 +38,9 @@ const LOOK_AGAIN: Duration = Duration::from_millis(10);
 /// The longest time that a stage may take.
 const PATIENCE: Duration = Duration::from_secs(30);
 
+/// The time after which the operator sees that a partition gets no first leader, and for which a broker stays away then.
+const NOTICED: Duration = Duration::from_secs(5);
+
 /// The time for which a stage goes on once it has reached its aim: clients write meanwhile.
 const LINGER: Duration = Duration::from_millis(400);
 
@@ -156,6 +159,9 @@ impl RoundTrips {
         if let Some(image) = ending::newest_image(&self.machines) {
             self.image = image;
         }
+        if self.stage == Stage::Starting && now > self.began + NOTICED && self.due.is_empty() {
+            self.stop_a_doubtful_replica();
+        }
         match self.aim(sim) {
             Err(missing) if now > self.began + PATIENCE => {
                 return Err(format!("{:?} for {PATIENCE:?}: {missing}", self.stage).into());
@@ -171,6 +177,33 @@ impl RoundTrips {
             }
         }
         Ok(())
+    }
+
+    /// A partition waits if a replica that was not in sync has the latest epoch. The manual says to stop its broker.
+    fn stop_a_doubtful_replica(&mut self) {
+        let image = Arc::clone(&self.image);
+        let is_running = |machine: &Arc<Machine>| machine.registration().is_some();
+        let mut waiting = image
+            .partitions()
+            .filter(|(topic, index, _)| image.awaits_first_leader(topic.id, *index));
+        let Some((topic, index, partition)) =
+            waiting.next().filter(|_| self.machines.iter().all(is_running))
+        else {
+            return;
+        };
+        let name = TopicPartition::new(topic.name.clone(), index.0);
+        let epoch = |machine: &&Arc<Machine>| {
+            machine.server()?.replicas()?.partition(&name).ok()?.log().latest_epoch()
+        };
+        let latest = self.machines.iter().max_by_key(epoch).map(|machine| machine.id);
+        if let Some(id) = latest.filter(|id| !partition.last_known_elr.contains(&NodeId(*id))) {
+            self.around
+                .trace
+                .note("operator", format_args!("stops n{id}, so that {name} gets a leader"));
+            self.around.recorder.count("doubtful replicas");
+            self.due
+                .extend([(self.now(), id, Act::Kill), (self.now() + NOTICED, id, Act::Start(0))]);
+        }
     }
 
     /// Checks that Kafka could start on its files as if nothing had happened.

@@ -176,9 +176,11 @@ pub fn read(log: &Log, mut from: Offset) -> Vec<Batch> {
         for batch in batches(&slice.records) {
             let Ok(batch) = batch else { return all };
             let Ok(records) = batch.verify_crc().and_then(|()| batch.records()) else { return all };
-            let decoded = records.into_iter().filter_map(|record| {
-                decode_record(record.key.unwrap_or_default(), record.value).unwrap()
-            });
+            // Markers are those of other clients' transactions.
+            let decoded =
+                records.into_iter().filter(|_| !batch.header.is_control()).filter_map(|record| {
+                    decode_record(record.key.unwrap_or_default(), record.value).unwrap()
+                });
             let records = decoded.filter(is_of_the_group).collect();
             all.push(Batch {
                 base: batch.header.base_offset,

@@ -55,6 +55,8 @@ pub struct Tiers {
     partitions: BTreeMap<TopicIdPartition, Tiered>,
     /// The latest time that any clock has shown.
     latest: TimestampMs,
+    /// The lines of the timeline that the operator has read.
+    lines_read: usize,
 }
 
 impl Tiers {
@@ -82,6 +84,7 @@ impl Tiers {
             segments: Segments::default(),
             partitions: BTreeMap::new(),
             latest: around.timestamp(),
+            lines_read: 0,
         }
     }
 
@@ -93,6 +96,18 @@ impl Tiers {
     pub fn begin_ending(&mut self) {
         self.store.calm_down();
         self.scene.lock().is_ending = true;
+    }
+
+    /// A broker that was restored from a snapshot cannot tell its lost past from a running copy, and deletes no objects.
+    /// The operator knows better, and removes the markers that its log names.
+    pub fn remove_named_markers(&mut self) {
+        for line in self.around.trace.lines_from(self.lines_read) {
+            self.lines_read += 1;
+            let named = line
+                .split_once("has left the marker ")
+                .and_then(|(_, rest)| rest.split(' ').next());
+            named.inspect(|name| self.store.remove_marker(name));
+        }
     }
 
     /// Looks at the nodes and the store after a step.
@@ -121,7 +136,7 @@ impl Tiers {
                     let seen = lists.entry(name.partition).or_default();
                     seen.leader_epoch = seen.leader_epoch.max(partition.leadership_epoch());
                     seen.longest = seen.longest.max(partition.log().log_end_offset());
-                } else if !name.topic.starts_with('_') {
+                } else if partition.log().config().remote.is_enabled {
                     self.look_at(machine, &partition, image)
                         .map_err(|what| format!("{}: {name} {what}", machine.name))?;
                 }
@@ -232,6 +247,11 @@ impl Tiers {
         let is_missing = |what: &&str| is_due && self.around.recorder.count_of(what) == 0;
         let missing = [UPLOADS, REMOTE_READS, RESTORES].into_iter().find(is_missing);
         missing.map_or(Ok(()), |what| Err(format!("there were no {what}")))
+    }
+
+    /// Returns the key of any object or open upload.
+    pub fn any_object(&self) -> Option<String> {
+        self.store.objects().into_keys().next().or(self.store.open_upload())
     }
 
     /// Checks that the bucket has the objects of the finished segments above the log starts, and nothing else.

@@ -24,6 +24,7 @@ pub struct TieringPlan {
     task_interval_ms: u32,
     starts_at_last_tiered: bool,
     cache_bytes: u32,
+    fetch_wait_ms: u32,
 }
 
 impl TieringPlan {
@@ -40,12 +41,21 @@ impl TieringPlan {
             task_interval_ms: pick(random, &[20, 50, 150]),
             starts_at_last_tiered: random.below(3) == 0,
             cache_bytes: pick(random, &[6_000, 20_000, 1 << 20]),
+            fetch_wait_ms: 500,
         }
+    }
+
+    /// Returns it for a share group, whose deliveries are timed. Its reads are scattered, so they would take turns in a
+    /// small cache, and each partition of a fetch may wait for the store.
+    pub fn with_a_queue(self) -> TieringPlan {
+        TieringPlan { cache_bytes: 1 << 20, fetch_wait_ms: 60, ..self }
     }
 
     /// Returns the properties that all nodes have in addition. The machines open no other store than the run's.
     pub fn properties(&self) -> String {
-        let TieringPlan { task_interval_ms, starts_at_last_tiered, cache_bytes, .. } = self;
+        let TieringPlan {
+            task_interval_ms, starts_at_last_tiered, cache_bytes, fetch_wait_ms, ..
+        } = self;
         format!(
             "ottla.remote.storage.url=s3://simulated/tiers\nottla.remote.sweep.interval.ms=2000\n\
              remote.log.manager.task.interval.ms={task_interval_ms}\n\
@@ -54,7 +64,7 @@ impl TieringPlan {
              follower.fetch.last.tiered.offset.enable={starts_at_last_tiered}\n\
              rlmm.config.remote.log.metadata.topic.num.partitions=2\n\
              rlmm.config.remote.log.metadata.topic.replication.factor=3\n\
-             ottla.remote.cache.bytes={cache_bytes}\n\
+             ottla.remote.cache.bytes={cache_bytes}\nremote.fetch.max.wait.ms={fetch_wait_ms}\n\
              log.initial.task.delay.ms=100\nlog.retention.check.interval.ms=100\n"
         )
     }

@@ -108,6 +108,15 @@ impl Store {
         });
     }
 
+    /// Removes a marker, given its key below the cluster's folder.
+    pub fn remove_marker(&self, name: &str) {
+        for key in self.memory.objects().keys().filter(|key| is_marker(key) && key.ends_with(name))
+        {
+            self.around.trace.note("operator", format_args!("removes {key}"));
+            self.memory.tamper(key, None);
+        }
+    }
+
     pub fn take_requests(&self) -> Vec<(String, Request, ObjectKey)> {
         std::mem::take(&mut self.requests.lock())
     }

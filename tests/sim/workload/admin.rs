@@ -22,17 +22,26 @@ pub async fn create(around: Surroundings) -> turmoil::Result {
 
 /// Creates a topic like it, and tries until that has been done.
 pub async fn create_topic(around: &Surroundings, name: &str) {
-    let mut client = around.client("admin");
+    let topic = CreatableTopic {
+        name: name.into(),
+        num_partitions: around.plan.partitions,
+        replication_factor: if around.plan.is_unclean() { 2 } else { 3 },
+        // A changelog's first batches are larger than a tiered topic's segments.
+        configs: if name == TOPIC { configs(around) } else { Vec::new() },
+        ..Default::default()
+    };
+    insist_on(around, &topic).await;
+}
+
+/// Creates a topic, and tries until that has been done.
+pub async fn insist_on(around: &Surroundings, topic: &CreatableTopic) {
+    let (mut client, name) = (around.client("admin"), &topic.name);
+    let request = CreateTopicsRequest {
+        topics: vec![topic.clone()],
+        timeout_ms: 2_000,
+        ..Default::default()
+    };
     loop {
-        let topic = CreatableTopic {
-            name: name.into(),
-            num_partitions: around.plan.partitions,
-            replication_factor: if around.plan.is_unclean() { 2 } else { 3 },
-            configs: configs(around),
-            ..Default::default()
-        };
-        let request =
-            CreateTopicsRequest { topics: vec![topic], timeout_ms: 2_000, ..Default::default() };
         let address = client.any();
         if let Ok(answer) = client.ask(&address, &request).await {
             let code =

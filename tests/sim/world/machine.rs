@@ -49,8 +49,8 @@ pub struct Machine {
     pub links: Arc<Links>,
     pub trace: Arc<Trace>,
     seed: u64,
-    /// True if some of its processes are of the previous release.
-    mixed: bool,
+    /// The earlier release that some of its processes run.
+    old_build: Option<Build>,
     state: Mutex<State>,
 }
 
@@ -76,7 +76,7 @@ impl Machine {
     /// Makes an empty machine. Everything random on it follows from `seed`.
     pub fn new(
         id: i32,
-        (seed, mixed): (u64, bool),
+        (seed, old_build): (u64, Option<Build>),
         links: &Arc<Links>,
         trace: &Arc<Trace>,
     ) -> Arc<Machine> {
@@ -91,7 +91,7 @@ impl Machine {
             links: Arc::clone(links),
             trace: Arc::clone(trace),
             seed: mix(seed ^ mix(u64::from(id.unsigned_abs()))),
-            mixed,
+            old_build,
             state: Mutex::default(),
         })
     }
@@ -116,7 +116,7 @@ impl Machine {
             links: Arc::clone(&self.links),
             trace: Arc::clone(&self.trace),
             seed: mix(self.seed),
-            mixed: false,
+            old_build: None,
             state: Mutex::new(state),
         }
     }
@@ -230,6 +230,21 @@ impl Machine {
         (state.disk, state.catalogs) = (MemoryDisk::new(), BTreeMap::new());
     }
 
+    /// Puts the disks back to where they were when `snapshot` was copied from them.
+    pub fn restore(&self, snapshot: Machine) {
+        let (mut state, snapshot) = (self.state.lock(), snapshot.state.into_inner());
+        (state.disk, state.catalogs) = (snapshot.disk, snapshot.catalogs);
+    }
+
+    /// Returns the keys in its catalogs.
+    pub fn catalog_keys(&self) -> Result<Vec<Vec<u8>>, CatalogError> {
+        let mut keys = Vec::new();
+        for catalog in self.state.lock().catalogs.values() {
+            keys.extend(catalog.scan_prefix(&[])?.into_iter().map(|(key, _)| key));
+        }
+        Ok(keys)
+    }
+
     /// Flips one bit of a sealed segment that its replica here knows to be committed: other records
     /// may have no second copy. `chosen` selects the bit. Returns the file and the place of the
     /// byte, if there is such a segment.
@@ -337,7 +352,7 @@ impl Machine {
             let mut state = self.state.lock();
             state.processes += 1;
             let is_old = mix(self.seed ^ mix(state.processes)).is_multiple_of(2);
-            state.is_old = self.mixed && !state.is_upgraded && is_old;
+            state.is_old = self.old_build.is_some() && !state.is_upgraded && is_old;
             (state.disk.clone(), state.boots, state.processes, state.is_old)
         };
         if is_old {
@@ -378,7 +393,7 @@ impl Machine {
             boot_id: format!("boot-{boots}"),
             most_open_files: None,
             loggers: Arc::new(Loggers::new(DEFAULT_DIRECTIVES, |_| Ok(()))),
-            build: if is_old { Build::first_release() } else { Build::this() },
+            build: self.old_build.clone().filter(|_| is_old).unwrap_or_else(Build::this),
         }
     }
 }

@@ -63,6 +63,12 @@ fn is_after(trail: &Trail<'_>, failed: &Acquired<'_>, next: &Acquired<'_>) -> bo
             && !std::ptr::eq(it.exchange, failed.exchange)
             && it.exchange.session == failed.exchange.session
             && it.exchange.invoked == failed.held_until
+            // A session outlives leader epochs, and may have got the record again.
+            && !trail.deliveries.iter().any(|other| {
+                other.exchange.session == failed.exchange.session
+                    && failed.exchange.completed < other.exchange.completed
+                    && other.exchange.completed < it.exchange.invoked
+            })
     });
     releases.map(|it| it.exchange).any(|release| {
         let is_later = release.completed < next.exchange.invoked

@@ -1,0 +1,84 @@
+//! How often each family of faults comes in a run.
+
+use ottla_types::Random;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Family {
+    Kill,
+    KillWithin,
+    Power,
+    PowerWithin,
+    Detach,
+    Pause,
+    Cut,
+    CutControllers,
+    Reset,
+    Delay,
+    Distance,
+    Stall,
+    Wall,
+    SlowDisk,
+    FailedSync,
+    FullDisk,
+    Rot,
+    NewDisks,
+    OldDisks,
+    WallClock,
+    Drift,
+}
+
+const USUAL: [(Family, u64); 21] = [
+    (Family::Kill, 8),
+    (Family::KillWithin, 8),
+    (Family::Power, 4),
+    (Family::PowerWithin, 8),
+    (Family::Detach, 4),
+    (Family::Pause, 8),
+    (Family::Cut, 12),
+    (Family::CutControllers, 8),
+    (Family::Reset, 4),
+    (Family::Delay, 8),
+    (Family::Distance, 8),
+    (Family::Stall, 20),
+    (Family::Wall, 4),
+    (Family::SlowDisk, 4),
+    (Family::FailedSync, 4),
+    (Family::FullDisk, 4),
+    (Family::Rot, 4),
+    (Family::NewDisks, 1),
+    (Family::OldDisks, 0),
+    (Family::WallClock, 4),
+    (Family::Drift, 3),
+];
+
+/// The families that come at all, with their weights.
+#[derive(Debug, Clone)]
+pub struct Weights(Vec<(Family, u64)>);
+
+impl Weights {
+    pub fn usual() -> Weights {
+        Weights(USUAL.into_iter().filter(|(_, weight)| *weight > 0).collect())
+    }
+
+    /// Leaves out most families or few. A run with few reaches states that the others would prevent.
+    pub fn drawn(random: &dyn Random) -> Weights {
+        let tenths = 1 + random.below(9);
+        let chosen = USUAL.into_iter().filter(|_| random.below(10) < tenths);
+        let weights: Vec<_> = chosen.map(|(family, _)| (family, 1 << random.below(5))).collect();
+        if weights.is_empty() { Weights::usual() } else { Weights(weights) }
+    }
+
+    pub fn has(&self, family: Family) -> bool {
+        self.0.iter().any(|(known, _)| *known == family)
+    }
+
+    pub fn draw(&self, random: &dyn Random) -> Family {
+        let mut lot = random.below(self.0.iter().map(|(_, weight)| weight).sum());
+        let is_drawn = |(_, weight): &&(Family, u64)| {
+            let is_drawn = lot < *weight;
+            lot = lot.saturating_sub(*weight);
+            is_drawn
+        };
+        self.0.iter().find(is_drawn).unwrap().0
+    }
+}

@@ -1,0 +1,130 @@
+//! The verdict on liveness: one node keeps its faults for good, and the others have to serve.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_metadata::{Image, Partition};
+use ottla_protocol::messages::create_topics::{CreatableReplicaAssignment, CreatableTopic};
+use ottla_types::{NodeId, TopicPartition};
+use parking_lot::Mutex;
+use turmoil::Sim;
+
+use crate::ending;
+use crate::workload::produce::{self, Author};
+use crate::workload::{Surroundings, TOPIC, admin};
+use crate::world::machine::Machine;
+
+const MACHINE: &str = "l0";
+const NAME: &str = "prober";
+
+/// The topic that is created meanwhile, on the other nodes.
+const PROBE: &str = "probe";
+
+/// Longer than `replica.lag.time.max.ms`, after which a leader gives up a follower.
+const PATIENCE: Duration = Duration::from_secs(50);
+
+const AGAIN: Duration = Duration::from_millis(50);
+
+pub struct Outage {
+    node: NodeId,
+    around: Surroundings,
+    since: Duration,
+    progress: Arc<Mutex<Progress>>,
+}
+
+#[derive(Debug, Default)]
+struct Progress {
+    /// The partitions that have acknowledged a record with acks=all.
+    written: BTreeSet<TopicPartition>,
+    is_over: bool,
+}
+
+impl Outage {
+    /// Starts a client that creates a topic, and writes to it and to the clients' topic.
+    pub fn start(node: i32, sim: &mut Sim<'_>, around: &Surroundings) -> Outage {
+        let progress = Arc::<Mutex<Progress>>::default();
+        let there = Surroundings { machine: MACHINE.to_owned(), ..around.clone() };
+        sim.client(MACHINE, probe(there, node, Arc::clone(&progress)));
+        Outage { node: NodeId(node), around: around.clone(), since: around.trace.now(), progress }
+    }
+
+    /// True once all partitions serve that can do without the node.
+    ///
+    /// # Errors
+    /// That takes too long.
+    pub fn is_mastered(&self, machines: &[Arc<Machine>]) -> Result<bool, String> {
+        match self.check(machines) {
+            Ok(()) => Ok(true),
+            Err(_) if self.around.trace.now() < self.since + PATIENCE => Ok(false),
+            Err(what) => Err(format!("{PATIENCE:?} into an outage of n{}: {what}", self.node)),
+        }
+    }
+
+    pub fn end(&self) {
+        self.around.recorder.count("outages");
+        self.progress.lock().is_over = true;
+    }
+
+    fn check(&self, machines: &[Arc<Machine>]) -> Result<(), String> {
+        let image = ending::newest_image(machines).ok_or("nobody runs")?;
+        image.topic(PROBE).ok_or("no topic can be created")?;
+        for (topic, index, partition) in image.partitions() {
+            let name = TopicPartition::new(topic.name.clone(), index.0);
+            let min_isr = min_isr(machines, &name).min(partition.factor());
+            let is_probed = name.topic.as_str() == PROBE
+                || (name.topic.as_str() == TOPIC && index.0 < self.around.plan.partitions);
+            if self.is_needed(&image, partition, min_isr) {
+                continue;
+            } else if partition.leader.is_none() || partition.isr.len() < min_isr {
+                return Err(format!("{name} is not available: {partition:?}"));
+            } else if is_probed && !self.progress.lock().written.contains(&name) {
+                return Err(format!("{name} takes no records: {partition:?}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// True if the partition has too few other replicas, or if only the node may have all its records.
+    fn is_needed(&self, image: &Image, partition: &Partition, min_isr: usize) -> bool {
+        let is_other = |node: &&NodeId| **node != self.node && image.broker(**node).is_some();
+        partition.is_replica(self.node)
+            && (partition.replicas.iter().filter(is_other).count() < min_isr
+                || !partition.isr.iter().chain(&partition.elr).any(|node| is_other(&node)))
+    }
+}
+
+/// Returns the highest `min.insync.replicas` that a replica knows.
+fn min_isr(machines: &[Arc<Machine>], name: &TopicPartition) -> usize {
+    let replica = |machine: &Arc<Machine>| machine.server()?.replicas()?.partition(name).ok();
+    machines.iter().filter_map(replica).map(|it| it.log().config().min_isr).max().unwrap_or(1)
+}
+
+async fn probe(around: Surroundings, node: i32, progress: Arc<Mutex<Progress>>) -> turmoil::Result {
+    let (random, mut client) = (around.random(NAME), around.client(NAME));
+    let mut author = Author::new(&around, NAME, 500, &random);
+    let broker_ids = (1..=around.nodes).filter(|other| *other != node).take(3).collect();
+    let topic = CreatableTopic {
+        name: PROBE.into(),
+        num_partitions: -1,
+        replication_factor: -1,
+        assignments: vec![CreatableReplicaAssignment { partition_index: 0, broker_ids }],
+        ..Default::default()
+    };
+    admin::insist_on(&around, &topic).await;
+    let old = (0..around.plan.partitions).map(|index| (TOPIC, index));
+    for (topic, index) in old.chain([(PROBE, 0)]).cycle() {
+        let name = TopicPartition::new(topic, index);
+        if progress.lock().is_over {
+            break;
+        }
+        if !progress.lock().written.contains(&name) {
+            match produce::write(&around, &mut client, &mut author, topic, index).await {
+                Ok(()) => _ = progress.lock().written.insert(name),
+                Err(_) => client.forget(topic),
+            }
+        }
+        tokio::time::sleep(AGAIN).await;
+    }
+    Ok(())
+}
