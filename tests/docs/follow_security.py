@@ -85,6 +85,7 @@ def scraping(here: Machines) -> None:
     here.run(METRICS.line("ottla acls"))
     until("the metrics", lambda: "ottla_node_ready 1" in here.get(1, "/metrics", signed_in)[1])
     here.run(METRICS.line("ottla mirror status"), "Nothing is mirrored")
+    here.run(METRICS.line("ottla remote --describe"), "no topic is tiered")
 
 
 def plain(here: Machines) -> None:
