@@ -12,7 +12,7 @@ use ottla_record::RecordError;
 use ottla_types::{Offset, ProducerId, Random, TimestampMs, TopicIdPartition};
 use parking_lot::Mutex;
 
-use super::scene::{Leader, Observed, Scene};
+use super::scene::{Leader, Observed, REMOTE_READS, Scene};
 use crate::checker::history::{FinalRead, Value};
 use crate::client::Client;
 use crate::workload::consumer::{self, Reader};
@@ -121,7 +121,10 @@ impl Historian {
     async fn read_all(&mut self, place: TopicIdPartition) -> turmoil::Result {
         let Some(mut leader) = self.leader(place) else { return Ok(()) };
         let read_to = self.scene.lock().final_reads.get(&place).map(|(_, end)| *end);
-        if read_to == Some(leader.log_end) {
+        // The last read may have come before any record left the brokers.
+        let is_first_remote = leader.log_start < leader.local_start
+            && self.around.recorder.count_of(REMOTE_READS) == 0;
+        if read_to == Some(leader.log_end) && !is_first_remote {
             return Ok(());
         }
         let mut read = FinalRead { start: leader.log_start, records: Vec::new() };
