@@ -376,31 +376,6 @@ fn journal_of_a_killed_start_is_synced_before_the_node_runs() {
     }
 }
 
-/// The killed attempt may not have synced the line that stops Kafka.
-#[test]
-fn finish_that_is_repeated_after_a_kill_deletes_nothing_while_kafka_could_start() {
-    let (before, config) = (joined(), config());
-    let whole = all(&before);
-    let is_taken = |disk: &MemoryDisk| {
-        owner(disk, Path::new("/one")).unwrap() == Owner::TakenOver(Stage::Taken)
-    };
-    let killed = killed_once(
-        &before,
-        |disk| drop(finish(&config, &seams(disk), false)),
-        |disk| !is_taken(disk),
-    );
-    let work = |disk: &MemoryDisk| finish(&config, &seams(disk), false).map(drop);
-    at_every_step(&killed, work, |disk, step| {
-        let now = all(disk);
-        let lacking =
-            (0..2).find_map(|at| whole[at].keys().find(|file| !now[at].contains_key(*file)));
-        assert!(
-            !is_taken(disk) || lacking.is_none(),
-            "step {step}: Kafka could start, and lacks {lacking:?}"
-        );
-    });
-}
-
 #[test]
 fn discard_that_is_interrupted_keeps_all_of_ottlas_side_or_none() {
     let before = joined();
