@@ -140,6 +140,8 @@ async fn follower_catches_up_from_a_log_start_within_a_batch() {
         cluster.run(3).await;
         eventually("node 3 to follow", || log_starts(&cluster, &[1, 2, 3]) == [5; 3]).await;
         cluster.until_same(&[1, 2, 3]).await;
+        let end = Offset(10 * batches);
+        eventually("its high watermark", || cluster.log_on(3).high_watermark() == end).await;
         cluster.kill(3).await;
         cluster.run(3).await;
         eventually("node 3 to be back", || log_starts(&cluster, &[3]) == [5]).await;
