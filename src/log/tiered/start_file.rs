@@ -10,7 +10,7 @@ use std::path::Path;
 use crate::error::StorageError;
 use crate::known::epochs::{EpochHistory, EpochStart};
 use crate::partition_log::{Log, Starts};
-use crate::stored::format::{EpochEntry, RemotePart, from_bytes, to_bytes};
+use crate::stored::format::{EpochEntry, RemotePart, from_checked_bytes, to_checked_bytes};
 use ottla_storage::Disk;
 use ottla_types::{LeaderEpoch, Offset};
 
@@ -38,11 +38,7 @@ impl StartFile {
     }
 
     fn parse(bytes: &[u8]) -> Option<Self> {
-        let (body, crc) = bytes.split_last_chunk::<4>()?;
-        if crc32c::crc32c(body) != u32::from_be_bytes(*crc) {
-            return None;
-        }
-        let part = from_bytes::<RemotePart>(body).ok()?;
+        let part = from_checked_bytes::<RemotePart>(bytes)?;
         let starts = Starts { log: Offset(part.log_start), local: Offset(part.local_log_start) };
         let epochs = part.epochs.iter().map(|entry| EpochStart {
             epoch: LeaderEpoch(entry.epoch),
@@ -52,13 +48,11 @@ impl StartFile {
     }
 
     fn to_bytes(&self) -> Vec<u8> {
-        let mut bytes = to_bytes(&RemotePart {
+        to_checked_bytes(&RemotePart {
             log_start: self.starts.log.0,
             local_log_start: self.starts.local.0,
             epochs: self.epochs.iter().map(EpochEntry::from).collect(),
-        });
-        bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_be_bytes());
-        bytes
+        })
     }
 }
 

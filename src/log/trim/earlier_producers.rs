@@ -11,7 +11,7 @@ use crate::known::producers::{ProducerState, Producers};
 use crate::known::transactions::Transactions;
 use crate::object::footer::ObjectProducer;
 use crate::partition_log::Log;
-use crate::stored::format::{from_bytes, to_bytes};
+use crate::stored::format::{from_checked_bytes, to_checked_bytes};
 use crate::stored::{producer_entry, producer_state};
 use ottla_storage::Disk;
 use ottla_types::{Offset, ProducerId};
@@ -44,7 +44,7 @@ pub(crate) fn add_earlier_producers(
     if !disk.exists(&path) {
         return;
     }
-    match disk.read(&path).ok().and_then(|bytes| parse(&bytes)) {
+    match disk.read(&path).ok().and_then(|bytes| from_checked_bytes::<EarlierProducers>(&bytes)) {
         Some(file) if Offset(file.base_offset) >= base => {
             let state = |it: ObjectProducer| (ProducerId(it.producer_id), producer_state(it.state));
             let states: ProducerStates = file.producers.into_iter().map(state).collect();
@@ -54,14 +54,6 @@ pub(crate) fn add_earlier_producers(
             tracing::warn!(path = %path.display(), "the file is unreadable or out of date: producers of deleted segments may be unknown");
         }
     }
-}
-
-fn parse(bytes: &[u8]) -> Option<EarlierProducers> {
-    let (body, crc) = bytes.split_last_chunk::<4>()?;
-    if crc32c::crc32c(body) != u32::from_be_bytes(*crc) {
-        return None;
-    }
-    from_bytes(body).ok()
 }
 
 impl Log {
@@ -151,8 +143,7 @@ impl Log {
                 .iter()
                 .map(|(id, it)| ObjectProducer { producer_id: id.0, state: producer_entry(it) });
             let file = EarlierProducers { base_offset: base.0, producers: producers.collect() };
-            let mut bytes = to_bytes(&file);
-            bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_be_bytes());
+            let bytes = to_checked_bytes(&file);
             let write =
                 || disk.write_atomic(&path, &bytes).map_err(StorageError::io("write", &path));
             let written = match write() {

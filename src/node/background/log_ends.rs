@@ -13,7 +13,9 @@ use ottla_controller::{Controller, Submitter};
 use ottla_log::LogDirectory;
 use ottla_metadata::{Image, MetadataSource};
 use ottla_types::text::first_of;
-use ottla_types::{BrokerEpoch, Clock, LeaderEpoch, NodeId, Offset, TopicPartition};
+use ottla_types::{
+    BrokerEpoch, Clock, LeaderEpoch, NodeId, Offset, PartitionId, TopicId, TopicPartition,
+};
 
 /// The controller's time to answer, and the pause before the next try.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -92,14 +94,10 @@ impl LogEndReports {
                  --election-type unclean --all-topic-partitions` goes on with the longest logs that are there",
                 first_of(&names, MOST_NAMED)
             );
-            let is_outsider = |log: &&LogEnd| {
-                let partition =
-                    image.topic_by_id(log.topic_id).and_then(|it| it.partition(log.partition));
-                image.awaits_first_leader(log.topic_id, log.partition)
-                    && partition.is_some_and(|it| !it.last_known_elr.contains(&self.node_id))
-            };
-            let names: Vec<_> =
-                lost.iter().filter(is_outsider).filter_map(|log| name_of(&image, log)).collect();
+            let outsiders = lost
+                .iter()
+                .filter(|log| is_outsider(&image, self.node_id, log.topic_id, log.partition));
+            let names: Vec<_> = outsiders.filter_map(|log| name_of(&image, log)).collect();
             if !names.is_empty() {
                 tracing::warn!(
                     "this broker was not in sync in Kafka for {}. If its log has a later epoch than the others, an \
@@ -143,6 +141,13 @@ pub fn lacking_logs(image: &Image, node: NodeId, directories: &[Arc<LogDirectory
     lacking.collect()
 }
 
+/// True if the partition awaits its first leader after a takeover, and `node` was not in sync in Kafka.
+fn is_outsider(image: &Image, node: NodeId, topic: TopicId, index: PartitionId) -> bool {
+    let partition = image.topic_by_id(topic).and_then(|it| it.partition(index));
+    image.awaits_first_leader(topic, index)
+        && partition.is_some_and(|it| !it.last_known_elr.contains(&node))
+}
+
 fn name_of(image: &Image, log: &LogEnd) -> Option<String> {
     Some(format!("{}-{}", image.topic_by_id(log.topic_id)?.name, log.partition))
 }
@@ -161,9 +166,7 @@ fn awaited(image: &Image, node: NodeId, directories: &[Arc<LogDirectory>]) -> Ve
                     // Without an epoch it loses to every whole log, whose older records it would delete.
                     Some(end) => (None, end),
                     // After a takeover, an epoch without records must not make an outsider's log look like a branch.
-                    None if image.awaits_first_leader(topic.id, index)
-                        && !partition.last_known_elr.contains(&node) =>
-                    {
+                    None if is_outsider(image, node, topic.id, index) => {
                         let end = log.log_end_offset();
                         (log.epoch_at(end.plus(-1)), end)
                     }

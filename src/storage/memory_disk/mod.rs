@@ -97,7 +97,6 @@ struct State {
     /// True after a failure of [`Operation::Grow`].
     is_full_for_now: bool,
     unreadable: BTreeSet<NodeId>,
-    open_files: usize,
     /// The path by which each open file was first opened, and the number of its handles.
     handles: BTreeMap<NodeId, (PathBuf, usize)>,
     most_open_files: Option<usize>,
@@ -286,7 +285,7 @@ impl MemoryDisk {
     fn next_life(&self, state: &mut State) -> MemoryDisk {
         state.life += 1;
         state.locks.clear();
-        (state.open_files, state.most_open_files) = (0, None);
+        state.most_open_files = None;
         state.handles.clear();
         state.fail_in.clear();
         (state.fails_for_good, state.fails_for_good_in) = (false, None);
@@ -347,8 +346,9 @@ impl State {
 
     /// Checks that a descriptor is free: every open needs one, if only for a moment.
     fn check_open_files(&self) -> io::Result<()> {
+        let open_files = || self.handles.values().map(|(_, count)| count).sum::<usize>();
         match self.most_open_files {
-            Some(most) if self.open_files >= most => Err(io::Error::from_raw_os_error(EMFILE)),
+            Some(most) if open_files() >= most => Err(io::Error::from_raw_os_error(EMFILE)),
             Some(_) | None => Ok(()),
         }
     }
@@ -383,7 +383,6 @@ impl Disk for MemoryDisk {
         if writable {
             state.change()?;
         }
-        state.open_files += 1;
         state.handles.entry(id).or_insert_with(|| (path.to_owned(), 0)).1 += 1;
         let (state, path) = (self.state.clone(), path.to_owned());
         Ok(Arc::new(MemoryFile { state, life: self.life, id, path, writable }))
@@ -542,13 +541,12 @@ impl MemoryFile {
 impl Drop for MemoryFile {
     fn drop(&mut self) {
         let mut state = self.state.lock();
-        if state.life == self.life {
-            state.open_files -= 1;
-            if let Entry::Occupied(mut handles) = state.handles.entry(self.id) {
-                handles.get_mut().1 -= 1;
-                if handles.get().1 == 0 {
-                    handles.remove();
-                }
+        if state.life == self.life
+            && let Entry::Occupied(mut handles) = state.handles.entry(self.id)
+        {
+            handles.get_mut().1 -= 1;
+            if handles.get().1 == 0 {
+                handles.remove();
             }
         }
     }
