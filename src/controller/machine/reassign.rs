@@ -84,6 +84,17 @@ fn begin(
             replica_sets
         }
     };
+    let drops_in_sync = partition.isr.iter().any(|node| !replica_sets.replicas.contains(node));
+    if drops_in_sync
+        && !keeps_enough_copies(situation, topic, partition, &replica_sets.replicas)
+        && !Settings::of(situation, topic).unclean_leader_election()
+    {
+        let message = format!(
+            "Unable to change the reassignment of {name}:{index} because fewer than min.insync.replicas would \
+             have all records: keep the replicas that are in sync, or wait until the others are"
+        );
+        return Err(ControllerRefusal::new(ErrorCode::InvalidReplicaAssignment, message));
+    }
     let cause = Cause::reassigned(situation.image.metadata_level());
     enter(situation, draft, loads, (topic, index), replica_sets, cause);
     Ok(())
@@ -174,6 +185,20 @@ fn loses_records(
     may_lose && !Settings::of(situation, topic).unclean_leader_election()
 }
 
+/// True if as many of `kept` have all committed records as an acknowledgement promises, or as any have now. Those in the
+/// ELR count: the ISR's last disk may be lost before another replica has caught up.
+fn keeps_enough_copies(
+    situation: &Situation<'_>,
+    topic: &Topic,
+    partition: &Partition,
+    kept: &[NodeId],
+) -> bool {
+    let complete = || partition.isr.iter().chain(&partition.elr);
+    let configured = Settings::of(situation, topic).min_insync_replicas();
+    let needed = election::effective_min_isr(configured, kept.len()).min(complete().count());
+    complete().filter(|node| kept.contains(node)).count() >= needed
+}
+
 /// Gives a partition these replicas. `place` finds a directory for a new one.
 fn with_replica_sets(
     situation: &Situation<'_>,
@@ -235,6 +260,7 @@ fn completed(situation: &Situation<'_>, topic: &Topic, partition: &Partition) ->
     // With fewer replicas each of them counts, as the ISR would shrink for nothing.
     let shrinks = partition.adding.len() < partition.removing.len();
     let may_go_on = ready >= needed.max(1)
+        && keeps_enough_copies(situation, topic, partition, &target)
         && partition.adding.iter().all(is_ready)
         && (!shrinks || ready == target.len());
     let replica_sets = ReplicaSets { replicas: target, adding: Vec::new(), removing: Vec::new() };
@@ -246,7 +272,16 @@ fn completed(situation: &Situation<'_>, topic: &Topic, partition: &Partition) ->
 /// Ends the reassignments that may end. Returns true if there were any.
 pub(super) fn complete(situation: &Situation<'_>, draft: &mut Draft) -> bool {
     let done = situation.image.partitions().filter_map(|(topic, index, partition)| {
-        Some((topic, index, completed(situation, topic, partition)?))
+        let place = TopicIdPartition { topic_id: topic.id, partition: index };
+        let next = match situation.image.moved_for(place) {
+            // That broker's copy is given up. Counting it would stall the moves that make new ones.
+            Some(Cause::Healed(lost)) => {
+                let elr = without(&partition.elr, &[lost]);
+                completed(situation, topic, &Partition { elr, ..Partition::clone(partition) })
+            }
+            Some(_) | None => completed(situation, topic, partition),
+        };
+        Some((topic, index, next?))
     });
     let done: Vec<_> = done.take(MAX_PARTITION_CHANGES).collect();
     let is_any = !done.is_empty();

@@ -100,6 +100,24 @@ fn rule_reassignment_never_drops_the_only_replica_with_all_records() {
 }
 
 #[test]
+fn rule_reassignment_leaves_no_fewer_copies_than_the_minimum() {
+    let mut world = World::of(3);
+    world.create(&[3, 1], &[("min.insync.replicas", "2")]);
+    reassign(&mut world, Some(&[2, 1])).unwrap();
+    world.fence(1);
+    world.set_isr(&[3, 2]);
+    assert_eq!(reassign(&mut world, None).unwrap_err().code, ErrorCode::InvalidReplicaAssignment);
+    world.fence(3);
+    world.pass(Duration::from_secs(1));
+    assert_eq!(world.partition().isr, nodes(&[2]));
+    assert_eq!(replica_sets(&world)[0], [2, 1, 3], "only 3 has a second copy");
+    world.start(1, world.died(1));
+    world.set_isr(&[2, 1]);
+    world.pass(Duration::from_secs(1));
+    assert_eq!(replica_sets(&world), settled(&[2, 1]));
+}
+
+#[test]
 fn reassignment_lowers_and_raises_the_replication_factor() {
     let mut world = World::of(3).with_topic();
     world.fence(1);
