@@ -24,11 +24,9 @@ pub(in crate::machine) fn remember(situation: &Situation<'_>, draft: &mut Draft,
     let mut given_up = BTreeSet::new();
     for (place, after) in &changed {
         let Some(before) = partition(image, *place) else { continue };
-        match image.moved_for(*place) {
-            Some(cause) if is_manual && before.is_reassigned() => {
-                next.moves.remove(place);
-                stop(image, &mut next, cause);
-            }
+        // A move that was done at once, such as a new order of the replicas, is remembered until the next tick.
+        match image.moved_for(*place).filter(|_| before.is_reassigned()) {
+            Some(cause) if is_manual => stop(image, &mut next, cause),
             Some(_) => {}
             None => {
                 let had = before.replicas.iter().filter(|node| !before.adding.contains(node));
@@ -36,6 +34,7 @@ pub(in crate::machine) fn remember(situation: &Situation<'_>, draft: &mut Draft,
             }
         }
         if is_manual {
+            next.moves.remove(place);
             next.left_alone.retain(|node, _| before.is_replica(*node) || !after.is_replica(*node));
         }
     }

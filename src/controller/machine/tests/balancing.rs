@@ -106,6 +106,16 @@ fn no_balancing_is_due_during_a_manual_reassignment() {
 }
 
 #[test]
+fn manual_reassignment_right_after_a_finished_own_move_is_not_the_clusters_own() {
+    let mut cluster = Balanced::of(World::of(4).with_topic());
+    let reordered = moved(&[1, 2, 3], Some(&[2, 1, 3]), Cause::Balanced);
+    assert_eq!(cluster.take(BalanceStep::Move(vec![reordered])), [Ok(())]);
+    reassign(&mut cluster.world, Some(&[2, 1, 4]));
+    assert!(cluster.world.partition().is_reassigned());
+    assert_eq!(cluster.world.image.own_moves().count(), 0);
+}
+
+#[test]
 fn healing_replaces_the_replicas_of_a_broker_that_stays_away() {
     let mut cluster = Balanced::of(World::of(4).with_topic());
     cluster.world.fence(3);
@@ -152,6 +162,22 @@ fn healing_picks_another_target_when_the_target_broker_dies() {
     assert_eq!(cluster.heal(AWAY / 2), BalanceStep::Move(vec![given_up]));
     let healed = moved(&[1, 2, 3], Some(&[1, 2, 5]), Cause::Healed(NodeId(3)));
     assert_eq!(cluster.heal(Duration::ZERO), BalanceStep::Move(vec![healed]));
+}
+
+#[test]
+fn healing_gives_up_an_eligible_replica_also_below_the_minimum() {
+    let mut cluster = Balanced::of(World::of(5));
+    cluster.world.create(&[1, 2, 3], &[("min.insync.replicas", "3")]);
+    cluster.world.fence(3);
+    cluster.world.start(3, PreviousRun::Unclean);
+    cluster.world.fence(3);
+    cluster.world.fence(2);
+    assert_eq!(cluster.world.partition().elr, nodes(&[2]));
+    let healed = moved(&[1, 2, 3], Some(&[1, 4, 3]), Cause::Healed(NodeId(2)));
+    assert_eq!(cluster.take(BalanceStep::Move(vec![healed])), [Ok(())]);
+    cluster.world.set_isr(&[1, 4]);
+    cluster.world.pass(Duration::from_secs(1));
+    assert_eq!(cluster.world.partition().replicas, nodes(&[1, 4, 3]));
 }
 
 #[test]
