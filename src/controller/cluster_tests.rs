@@ -14,7 +14,8 @@ use crate::membership::MembershipOptions;
 use crate::peer::message::PeerRequest;
 use crate::peer::{Build, Builds, Kind, PeerClient, PeerClientOptions, PeerError};
 use crate::test_network::NodeNetwork;
-use crate::test_support::{Cluster, Node, create_topic, peer_options};
+use crate::test_support::{Cluster, Node, create_topic, member, peer_options};
+use crate::unsafe_recovery::Survivor;
 use crate::{Bootstrap, BrokerLifecycle, BrokerState, QuorumChange, Submitter};
 use ottla_metadata::Image;
 use ottla_metadata::features::{METADATA_VERSION, NEWEST_METADATA_LEVEL};
@@ -185,6 +186,69 @@ async fn rule_quorum_leader_whose_disk_is_restored_does_not_go_on_in_its_term() 
     cluster.nodes.insert(leader, backup);
     cluster.start_all().await;
     cluster.all_images("the topic on the restored node too", has_topic("later")).await;
+    cluster.stop().await;
+}
+
+/// Returns a cluster in which only `holder` runs. It has the topic "later", which the disks of all other voters lack.
+async fn with_voters_put_back(holder: i32) -> Cluster {
+    let mut cluster = Cluster::new(3);
+    cluster.nodes.entry(holder).or_insert_with(Node::fresh);
+    cluster.start_all().await;
+    cluster.bring_up(holder).await;
+    cluster.all_images("the registration", |image| image.brokers.len() == 1).await;
+    let others: Vec<_> = (1..=3).filter(|id| *id != holder).collect();
+    let backups: Vec<_> = others.iter().map(|id| (*id, cluster.nodes[id].copied())).collect();
+    assert!(created(&cluster.submit(holder, create_topic("later")).await));
+    cluster.all_images("the topic", has_topic("later")).await;
+    for id in others {
+        cluster.kill(id).await;
+    }
+    cluster.nodes.extend(backups);
+    cluster
+}
+
+#[tokio::test(start_paused = true)]
+async fn rule_quorum_restored_voters_elect_the_one_that_has_what_is_committed() {
+    let mut cluster = with_voters_put_back(3).await;
+    // The others would stand long before it.
+    cluster.kill(3).await;
+    let usual = cluster.timings;
+    cluster.timings.election_min *= 10;
+    cluster.timings.election_max *= 10;
+    cluster.start(3).await;
+    cluster.timings = usual;
+    cluster.start(1).await;
+    cluster.start(2).await;
+    assert_eq!(cluster.active().await, 3);
+    cluster.all_images("the topic on the restored nodes too", has_topic("later")).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rule_quorum_restored_voters_elect_nobody_while_only_a_broker_has_what_is_committed() {
+    let mut cluster = with_voters_put_back(4).await;
+    for id in 1..=3 {
+        cluster.start(id).await;
+    }
+    let says =
+        |id| cluster.controller(id).troubles().concat().contains("node 4 has the committed entry");
+    eventually("all to name the broker", || (1..=3).all(says)).await;
+    assert!((1..=3).all(|id| !cluster.controller(id).is_active()));
+    // The manual's way on: the broker takes over.
+    for id in 1..=4 {
+        cluster.kill(id).await;
+    }
+    let node = &cluster.nodes[&4];
+    let network = NodeNetwork { switch: Arc::clone(&cluster.switch), host: "4".to_owned() };
+    let environment = node.environment(Arc::new(network));
+    let survivor = Survivor::open(&node.directory, &member(4), &environment).await.unwrap();
+    survivor.recover().await.unwrap();
+    let recovered = node.killed();
+    cluster.nodes = (1..=3).map(|id| (id, Node::fresh())).chain([(4, recovered)]).collect();
+    cluster.voters.push(member(4));
+    assert_eq!(cluster.start_all().await, 4);
+    eventually("all to vote", || cluster.controller(4).quorum().voters.len() == 4).await;
+    cluster.all_images("the topic", has_topic("later")).await;
     cluster.stop().await;
 }
 

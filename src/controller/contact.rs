@@ -52,7 +52,8 @@ impl LostContact {
         if answer >= needed {
             return format!(
                 "{answer} of {all} controllers answer, but none reaches this node at {}. If that lasts, look \
-                 for a firewall, an expired certificate, or an address that they cannot use",
+                 for a firewall, an expired certificate, or an address that they cannot use. After a restore of \
+                 controllers, see their logs",
                 self.itself
             );
         }
@@ -123,7 +124,8 @@ impl Controller {
             });
             warnings.collect::<Vec<_>>()
         };
-        self.lost_contact().map(|lost| lost.to_string()).into_iter().chain(unreached).collect()
+        let lost = self.lacking_commit().or_else(|| Some(self.lost_contact()?.to_string()));
+        lost.into_iter().chain(unreached).collect()
     }
 
     /// Returns what is missing if this node has heard no active controller for longer than a session.

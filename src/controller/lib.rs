@@ -23,7 +23,7 @@
 //! - [`peer`]: the RPC between nodes; `service`: this node's answers
 //! - [`quorum_info`]: the quorum as DescribeQuorum shows it
 //! - [`tally`]: the counts of leader and ISR changes, by cause
-//! - `restored`: the refusal of a leader that lacks committed entries
+//! - `restored`: the refusal of a leader that lacks committed entries; `surveying`: of such a candidate
 //! - [`unsafe_recovery`]: the recovery from a lost majority, which may lose data
 //! - [`stopped`]: the metadata on the disk of a stopped node
 //! - [`raft`]: all code that uses openraft: store, state machine, network
@@ -57,6 +57,7 @@ mod seeds;
 mod service;
 mod start;
 pub mod stopped;
+mod surveying;
 mod suspects;
 mod suspicion;
 mod takeover;

@@ -58,7 +58,9 @@ impl Controller {
             (was_barred, is_barred, reach.is_acting(now), reach.shut_out(now, &view))
         };
         if *self.place_is_ours.borrow() {
-            self.raft.runtime_config().elect(!is_barred);
+            // A candidate that cannot win would only raise the term, and so delay one that can.
+            let may_stand = self.history.survey.may_stand(self.history.last());
+            self.raft.runtime_config().elect(!is_barred && may_stand);
         }
         if is_barred || is_acting {
             self.ask_who_leads(now, &view);

@@ -194,7 +194,10 @@ impl Controller {
                 let _led = self.contacts.led();
                 PeerResponse::AppendEntries(append_entries(raft, rpc).await)
             }
-            PeerRequest::Vote(rpc) => PeerResponse::Vote(membership::vote(raft, rpc).await),
+            PeerRequest::Vote(rpc) => PeerResponse::Vote(match self.refuse_candidate(&rpc).await {
+                Some(refusal) => Ok(refusal),
+                None => membership::vote(raft, rpc).await,
+            }),
             PeerRequest::InstallSnapshot(rpc) => {
                 let _led = self.contacts.led();
                 PeerResponse::InstallSnapshot(raft.install_snapshot(rpc).await)

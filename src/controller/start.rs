@@ -348,6 +348,7 @@ impl Controller {
         // The tasks hold the controller weakly, so they end with it or at its shutdown.
         self.supervise("decisions", decisions.run());
         self.supervise("admission", admission);
+        self.supervise("survey", Controller::survey(Arc::downgrade(self)));
         self.supervise("quorum", Controller::watch_raft(Arc::downgrade(self)));
         self.supervise("cluster id", Controller::watch_cluster_id(Arc::downgrade(self)));
         self.supervise("sessions", Controller::watch_sessions(Arc::downgrade(self), tick));

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 
 use crate::raft::log_store::{LogStore, LogStoreError};
 use crate::raft::state_machine::StateMachine;
+use crate::raft::survey::Survey;
 use crate::raft::types::{Entry, EntryMark, LogId, LogMarks, StorageError};
 use ottla_types::DirectoryId;
 
@@ -19,6 +20,8 @@ pub struct History {
     was_only_voter: bool,
     /// Has none for a member that has nothing which this node lacks.
     compared: Mutex<BTreeMap<DirectoryId, Option<Lack>>>,
+    /// Where there are several voters, this takes the place of the comparison.
+    pub survey: Survey,
 }
 
 /// An entry of another member that this node should have, and has not.
@@ -39,7 +42,17 @@ impl History {
     ) -> Result<History, StorageError> {
         let members = StorageHelper::new(&mut *store, state_machine).get_membership().await?;
         let was_only_voter = members.effective().voter_ids().eq([itself]);
-        Ok(History { store: store.clone(), was_only_voter, compared: Mutex::default() })
+        let (compared, survey) = Default::default();
+        Ok(History { store: store.clone(), was_only_voter, compared, survey })
+    }
+
+    pub fn was_only_voter(&self) -> bool {
+        self.was_only_voter
+    }
+
+    /// Returns the id of this node's last entry.
+    pub fn last(&self) -> Option<LogId> {
+        self.store.last()
     }
 
     /// Describes this node's log to its leader. `applied` is the last entry that it has acted on.

@@ -11,6 +11,7 @@
 //! - [`network`]: requests to the other members; [`contacts`]: when they last answered
 //! - `appending`: checks a leader's entries before openraft gets them
 //! - [`history`]: compares the log of an only voter with those of the other members
+//! - [`survey`]: what the members know to be committed, which a candidate must have
 //! - [`lease`]: tells when a leader is cut off
 //! - [`founding`]: a group that begins with a snapshot
 //! - [`unsafe_recovery`]: makes a survivor of a lost majority the only voter
@@ -31,6 +32,7 @@ pub mod seams;
 pub mod snapshot;
 pub mod state_machine;
 pub mod stored;
+pub mod survey;
 pub mod types;
 pub mod unsafe_recovery;
 

@@ -25,7 +25,7 @@ use crate::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
 use crate::raft::contacts::Contacts;
 use crate::raft::history::History;
 use crate::raft::lease::Lease;
-use crate::raft::types::{LogMarks, MemberNode, TypeConfig, address};
+use crate::raft::types::{LogId, LogMarks, MemberNode, TypeConfig, address};
 use ottla_net::transport::HostPort;
 use ottla_types::{Clock, DirectoryId, Monotonic};
 
@@ -241,6 +241,23 @@ impl MemberNetwork {
         }
     }
 
+    /// Asks the member for the last entry that it has applied.
+    pub async fn applied(&self, patience: Duration) -> Result<Option<LogId>, PeerError> {
+        let call = async |address| {
+            let client = self.network.client(self.target, address, Purpose::Signs);
+            client.call(&PeerRequest::DescribeLog, patience).await
+        };
+        let mut result = call(self.other.as_ref().unwrap_or(&self.address)).await;
+        if result.is_err() && self.other.is_some() {
+            result = call(&self.address).await.or(result);
+        }
+        match result {
+            Ok(PeerResponse::Log(marks)) => Ok(marks.applied.map(|mark| mark.log_id)),
+            Ok(_) | Err(PeerError::TooOld { .. }) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
     fn address_now(&self) -> HostPort {
         let missed = self.network.connections.missed.lock();
         match &self.other {
@@ -365,6 +382,12 @@ impl RaftNetwork<TypeConfig> for MemberNetwork {
     ) -> RpcResult<VoteResponse<DirectoryId>> {
         if let Some(resigned) = self.resigned() {
             return Err(resigned.into());
+        }
+        if let Some(history) = &self.network.history
+            && !history.survey.allows(rpc.last_log_id).await
+        {
+            let error = std::io::Error::other("this node lacks committed entries");
+            return Err(Unreachable::new(&error).into());
         }
         match self.call(Purpose::Signs, &PeerRequest::Vote(rpc), 0).await? {
             PeerResponse::Vote(result) => result.map_err(|error| self.remote(error)),

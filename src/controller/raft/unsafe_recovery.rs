@@ -67,7 +67,7 @@ pub enum PlanError {
     #[error("this node has never been a member of a quorum: it has no metadata to recover")]
     NoMember,
     #[error(
-        "this node is no voter of its quorum (those are {voters}): recover on one of them, the one \
+        "this node is no member of its quorum (the voters are {voters}): recover on one of them, the one \
          with the longest log"
     )]
     NoVoter {
@@ -103,10 +103,9 @@ pub fn plan(known: &Known, itself: DirectoryId, node: &MemberNode) -> Result<Pla
             }
         }
     }
-    // An only voter leaves no other voter to recover on, but every member has a copy of its log.
+    // All voters may be lost or restored, but every member has a copy of their log.
     let is_member = newest.membership().get_node(&itself).is_some_and(|it| !it.is_given_up());
-    let succeeds_only_voter = is_member && newest.voter_ids().count() == 1;
-    if !succeeds_only_voter && !newest.voter_ids().any(|directory_id| directory_id == itself) {
+    if !is_member {
         let names: Vec<String> = voters.values().map(ToString::to_string).collect();
         return Err(PlanError::NoVoter { voters: names.join(", ") });
     }
@@ -210,8 +209,8 @@ mod tests {
         let three = || vec![membership(0, &[&[1, 2, 3]], &[1, 2, 3, 4])];
         assert_eq!(decide(&Known::default(), 1), Err(PlanError::NoMember));
         assert_eq!(decide(&known(vec![StoredMembership::default()]), 1), Err(PlanError::NoMember));
-        let error = decide(&known(three()), 4).unwrap_err();
-        assert!(error.to_string().contains("those are 1, 2, 3"), "{error}");
+        let error = decide(&known(three()), 5).unwrap_err();
+        assert!(error.to_string().contains("the voters are 1, 2, 3"), "{error}");
         let mut alone = three();
         alone.push(membership(9, &[&[1]], &[1, 4]));
         assert_eq!(decide(&known(alone), 1), Err(PlanError::Alone));
@@ -221,10 +220,10 @@ mod tests {
     }
 
     #[test]
-    fn unsafe_recovery_lets_a_member_succeed_the_only_voter() {
-        let known = known(vec![membership(0, &[&[1]], &[1, 4, 5])]);
+    fn unsafe_recovery_lets_a_member_succeed_all_voters() {
+        let known = known(vec![membership(0, &[&[1, 2, 3]], &[1, 2, 3, 4, 5])]);
         let plan = decide(&known, 4).unwrap();
-        assert_eq!(lost(&plan), [1]);
+        assert_eq!(lost(&plan), [1, 2, 3]);
         assert_eq!(planned(&plan).voter_ids().collect::<Vec<_>>(), [DirectoryId::from(4)]);
         assert!(matches!(decide(&known, 6), Err(PlanError::NoVoter { .. })), "it is no member");
     }
