@@ -531,6 +531,7 @@ async fn rule_tiering_follower_deletes_nothing_that_its_own_store_lacks() {
     let world = World::start().await;
     world.upload(&[PLAIN]).await;
     let own = MemoryStore::default();
+    world.segments().into_iter().for_each(|(key, bytes)| own.tamper(&key, Some(bytes)));
     let second = world.add_follower(&own, "").await;
     let log = log_on(&second);
     assert_eq!((log.log_start_offset(), log.local_log_start_offset()), (Offset(0), Offset(1)));
@@ -543,9 +544,29 @@ async fn rule_tiering_follower_deletes_nothing_that_its_own_store_lacks() {
     {
         own.tamper(&key, Some(bytes));
     }
-    let end = until("the first object", async || log.tiered_end()).await;
+    let end = until("the second object", async || log.tiered_end().filter(|end| end.0 > 1)).await;
     assert_eq!(end, Offset(2));
     until_notice(&world.queue.node, "1", "Broker 2 keeps its records from offset 2 on").await;
+    second.stop().await;
+    world.queue.node.stop().await;
+}
+
+// Only a coverage mark tells that the follower has looked for the object.
+#[cfg(debug_assertions)]
+#[tokio::test]
+async fn rule_tiering_new_replica_waits_until_its_store_has_an_object_with_the_producers() {
+    let world = World::start().await;
+    let producer = world.producer(None).await;
+    world.queue.produce_in(batch_of(producer), None, &[PLAIN]).await;
+    world.until_remote().await;
+    let own = MemoryStore::default();
+    let copy = async {
+        let mark = "tiering: a follower waits for objects that its store lacks";
+        until(mark, async || ottla_types::coverage::take().contains(mark).then_some(())).await;
+        world.segments().into_iter().for_each(|(key, bytes)| own.tamper(&key, Some(bytes)));
+    };
+    let (second, ()) = tokio::join!(world.add_follower(&own, ""), copy);
+    assert!(log_on(&second).producer_states().iter().any(|(id, _)| id.0 == producer.0));
     second.stop().await;
     world.queue.node.stop().await;
 }

@@ -15,7 +15,7 @@ use ottla_remote_store::{Bucket, StoreError};
 use ottla_replication::{Partition, Restore};
 use ottla_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 
-/// The number of objects that are tried before a log begins without its producers.
+/// The number of objects that are tried in one attempt.
 const CANDIDATES: i32 = 16;
 
 /// Why a restore has to be tried again.
@@ -76,15 +76,15 @@ impl<'a> Restorer<'a> {
         if described.local_start_offset != bounds.local_start_offset {
             return Err("the leader's local start has moved".to_owned());
         }
-        // To begin anew deletes the follower's records, and its store has not shown another copy.
-        let log = partition.log();
-        let first = log.local_log_start_offset().max(Offset(described.log_start_offset));
-        if first < log.log_end_offset() && candidates(&described).next().is_some() {
-            ottla_types::reached!("tiering: a follower keeps records that its store lacks");
+        // To begin anew would delete records of which its store has shown no other copy. And as a leader it would
+        // write retries twice, and serve the records of open transactions.
+        if let Some(last) = candidates(&described).last() {
+            ottla_types::reached!("tiering: a follower waits for objects that its store lacks");
             return Err(format!(
-                "it keeps its records from offset {first} on, as {} lacks the leader's objects. All brokers \
-                 need the same store. If the objects are lost, `ottla delete-records` gives the records up",
-                self.bucket.url()
+                "{} lacks the leader's objects, or they are damaged. All brokers need the same store. If the \
+                 objects are lost, `ottla delete-records` up to offset {} gives their records up",
+                self.bucket.url(),
+                last.until
             ));
         }
         let local_start = Offset(described.local_start_offset);
@@ -137,7 +137,7 @@ impl<'a> Restorer<'a> {
                 Err(ObjectError::Store(error)) => return Err(error.to_string()),
             };
             let key = segment.key(id);
-            tracing::warn!(partition = %name, "the follower cannot begin behind the object {key}: {reason}");
+            tracing::debug!(partition = %name, "the follower cannot begin behind the object {key}: {reason}");
         }
         Ok(None)
     }
