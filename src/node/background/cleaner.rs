@@ -13,7 +13,7 @@ use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 
 use ottla_config::{CleanerConfig, LiveConfig};
-use ottla_log::{CleanError, Cleaned, Cleaning, Log, PassLimits, StorageError};
+use ottla_log::{CleanError, Cleaned, Cleaning, Log, PassLimits, ReadError, StorageError};
 use ottla_replication::Replicas;
 use ottla_storage::{Offload, OffloadError, offload};
 use ottla_types::{Clock, Monotonic, Random, RateLimiter, TopicPartition};
@@ -27,6 +27,8 @@ const SLICE_BYTES: u64 = 8 << 20;
 const SLICE_SECONDS: f64 = 0.1;
 /// The pause before a log that could not be compacted is tried again.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(600);
+/// The same in multiples of `log.cleaner.backoff.ms`, if the cause passes.
+const BACKOFFS_AFTER_TROUBLE: u32 = 4;
 
 /// Compacts the logs of this node.
 #[derive(Debug)]
@@ -229,9 +231,20 @@ impl Cleaner {
             }
             Err(error @ (PassError::Clean(_) | PassError::Job(OffloadError::Panicked(_)))) => {
                 tracing::error!(%log, %error, "the log could not be compacted");
-                Some(PAUSE_AFTER_FAILURE)
+                Some(pause_after(error, config.backoff))
             }
         }
+    }
+}
+
+/// A full disk may soon have room again, and damage is soon repaired.
+fn pause_after(error: &PassError, backoff: Duration) -> Duration {
+    match error {
+        PassError::Clean(
+            CleanError::Storage(StorageError::DiskFull(_))
+            | CleanError::Read(ReadError::Corrupt { .. }),
+        ) => backoff.saturating_mul(BACKOFFS_AFTER_TROUBLE).min(PAUSE_AFTER_FAILURE),
+        PassError::Clean(_) | PassError::Job(_) | PassError::SwitchedOff => PAUSE_AFTER_FAILURE,
     }
 }
 
@@ -257,6 +270,14 @@ impl Throttle {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn compaction_is_tried_again_sooner_after_a_full_disk_than_after_other_failures() {
+        let pause =
+            |error| pause_after(&PassError::Clean(error), Duration::from_secs(15)).as_secs();
+        assert_eq!(pause(StorageError::DiskFull("/data".into()).into()), 60);
+        assert_eq!(pause(CleanError::Unfit(String::new())), 600);
+    }
 
     #[test]
     fn cleaner_throttle_is_shared_by_all_passes() {
