@@ -157,6 +157,7 @@ fn settle(
     if is_silently_damaged {
         await_soundness(cluster);
     }
+    give_up_lost_folders(cluster);
     let (ends, passing_exists) = quiet_ends(cluster);
     let mut findings = Findings::default();
     for (writing, partitions, answers) in &written {
@@ -180,6 +181,32 @@ fn settle(
     check_passing(cluster, PASSING, (passing_exists, passing), &mut findings);
     let summary = findings.summary();
     assert!(summary.is_empty(), "OTTLA_CHAOS_SEED={seed}\n{summary}");
+}
+
+/// A lone replica whose folder is gone waits for an unclean election.
+fn give_up_lost_folders(cluster: &Cluster) {
+    eventually("all lone replicas to lead", || {
+        let metadata = cluster.metadata()?;
+        let mut all = metadata
+            .topics()
+            .iter()
+            .flat_map(|topic| topic.partitions().iter().map(|it| (topic.name(), it)));
+        let Some((topic, lost)) = all.find(|(_, it)| it.replicas().len() == 1 && it.leader() < 0)
+        else {
+            return Some(());
+        };
+        let index = lost.id().to_string();
+        cluster.ottla_output(&[
+            "leader-election",
+            "--election-type",
+            "unclean",
+            "--topic",
+            topic,
+            "--partition",
+            &index,
+        ]);
+        None
+    });
 }
 
 /// Returns the starts and ends of all partitions, once none of them moves any more, and true if the
