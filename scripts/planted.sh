@@ -3,14 +3,14 @@
 # takes to find each. The bugs are listed in tests/tidy/planted.
 #
 #   ./scripts/planted.sh [--seeds N] [--from SEED] [NAME...]   these bugs, or all; at most N seeds each
-#                                                              (default 200), from SEED (default 1) on
+#                                                              (default 500), from SEED (default: a random one) on
 #   ./scripts/planted.sh --list                                their names, and what each breaks
 #
-# Ends with 1 if a bug was missed, or if a seed fails where none is planted.
+# Ends with 1 if a bug was missed, or if the seed that finds it fails without it too.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-seeds=200 from=1 names=()
+seeds=500 from=$((RANDOM * 32768 + RANDOM)) names=()
 while [ $# -gt 0 ]; do
   case "$1" in
     --seeds) seeds=$2; shift 2 ;;
@@ -23,26 +23,24 @@ done
 
 target=${CARGO_TARGET_DIR:-$PWD/target}
 export OTTLA_PLANTED_COPY="$target/planted"
-# As sim.sh has it, so that both share the dependencies.
-export CARGO_PROFILE_TEST_OPT_LEVEL=${CARGO_PROFILE_TEST_OPT_LEVEL:-1}
 cargo test --quiet --locked -p ottla-tidy planted::plant::write_the_copy -- --ignored --exact >/dev/null
 if [ "$seeds" = 0 ]; then
   cut -f 1,2 "$OTTLA_PLANTED_COPY/bugs.tsv" | column -t -s "$(printf '\t')"
   exit
 fi
 built=$(CARGO_TARGET_DIR="$target" cargo test --manifest-path "$OTTLA_PLANTED_COPY/Cargo.toml" \
-  -p ottla-sim --no-run --message-format json-render-diagnostics)
+  --profile sim -p ottla-sim --no-run --message-format json-render-diagnostics)
 simulation=$(printf '%s\n' "$built" | sed -n 's/.*"executable":"\([^"]*\)".*/\1/p' | tail -1)
 [ ${#names[@]} -gt 0 ] || mapfile -t names < <(cut -f 1 "$OTTLA_PLANTED_COPY/bugs.tsv")
 
 # test_of NAME: the test that has to find that bug.
 test_of() { awk -F '\t' -v name="$1" '$1 == name { print $3 }' "$OTTLA_PLANTED_COPY/bugs.tsv"; }
 
-# try NAME SEEDS TEST: the first seed that fails with that bug and what it says, or nothing.
+# try NAME FROM SEEDS TEST: the first seed that fails with that bug and what it says, or nothing.
 try() {
   local said failed ended=0
-  said=$(OTTLA_PLANTED=$1 OTTLA_SIM_STOP=1 OTTLA_SIM_SEEDS=$2 OTTLA_SIM_FROM=$from \
-    timeout 3600 "$simulation" "$3" --nocapture 2>&1) || ended=$?
+  said=$(OTTLA_PLANTED=$1 OTTLA_SIM_STOP=1 OTTLA_SIM_FROM=$2 OTTLA_SIM_SEEDS=$3 \
+    timeout 3600 "$simulation" "$4" --nocapture 2>&1) || ended=$?
   # The product says which bug it was asked for.
   if [[ $said != *"planted: Some(\"$1\")"* ]]; then
     echo "planted.sh: what was run is not the copy in which bugs can be chosen" >&2
@@ -51,7 +49,7 @@ try() {
   [ "$ended" != 0 ] || return 0
   failed=$(printf '%s\n' "$said" | sed -n 's/^seed \([0-9]*\): .* operations: \(.*\)/\1 \2/p' \
     | grep -v ' ok$' | sort -n | head -1) || true
-  echo "${failed:-$from the simulation itself ended: $(printf '%s\n' "$said" | tail -1)}"
+  echo "${failed:-$2 the simulation itself ended: $(printf '%s\n' "$said" | tail -1)}"
 }
 
 for name in "${names[@]}"; do
@@ -59,21 +57,22 @@ for name in "${names[@]}"; do
 done
 
 missed=0
-for test in $(for name in "${names[@]}"; do test_of "$name"; done | sort -u); do
-  clean=$(try none 10 "$test")
-  if [ -n "$clean" ]; then
-    echo "planted.sh: without a bug, in $test, seed $clean" >&2
-    missed=1
-  fi
-done
+echo "seeds from $from on"
 printf '%-42s %5s  %s\n' bug seeds 'what is said'
 for name in "${names[@]}"; do
-  found=$(try "$name" "$seeds" "$(test_of "$name")")
-  if [ -n "$found" ]; then
-    printf '%-42s %5d  %s\n' "$name" $((${found%% *} - from + 1)) "$(printf '%s' "${found#* }" | cut -c 1-200)"
-  else
+  test=$(test_of "$name")
+  found=$(try "$name" "$from" "$seeds" "$test")
+  if [ -z "$found" ]; then
     printf '%-42s %5s  missed in %d seeds\n' "$name" - "$seeds"
     missed=1
+    continue
+  fi
+  clean=$(try none "${found%% *}" 1 "$test")
+  if [ -n "$clean" ]; then
+    printf '%-42s %5s  without the bug too, in %s, seed %.200s\n' "$name" - "$test" "$clean"
+    missed=1
+  else
+    printf '%-42s %5d  %.200s\n' "$name" $((${found%% *} - from + 1)) "${found#* }"
   fi
 done
 exit "$missed"

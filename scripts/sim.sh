@@ -5,6 +5,7 @@
 #                                               faults. Ends with the coverage, and with the failures by kind
 #   ./scripts/sim.sh --swarm N [--from SEED]    N seeds of the swarm
 #   ./scripts/sim.sh --seeds N [--from SEED]    N seeds, from SEED (default 1) on
+#   ./scripts/sim.sh --scenarios N [--from SEED]  N runs whose faults come in an order that does harm
 #   ./scripts/sim.sh --steady N [--from SEED]   N runs of half a minute in which nobody dies: nobody may be fenced
 #   ./scripts/sim.sh --slow N [--from SEED]     N runs on slow disks: no election, no fencing, no commit that waits for them
 #   ./scripts/sim.sh --kafka N [--from SEED]    N runs that go to Kafka and back twice, with crashes on the way;
@@ -27,7 +28,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-usage() { sed -n '2,26s/^# \{0,1\}//p' "$0" >&2; exit 2; }
+usage() { sed -n '2,27s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 
 number() {
   case "${2:-}" in
@@ -45,6 +46,7 @@ while [ $# -gt 0 ]; do
       test=swarm_keeps; shift 2 ;;
     --swarm) number "$@"; export OTTLA_SIM_SEEDS=$2; test=swarm_keeps; shift 2 ;;
     --test) [ $# -ge 2 ] || usage; test=$2; shift 2 ;;
+    --scenarios) number "$@"; export OTTLA_SIM_SEEDS=$2; test=scenarios_break; shift 2 ;;
     --steady) number "$@"; export OTTLA_SIM_SEEDS=$2; test=no_live_broker; shift 2 ;;
     --slow) number "$@"; export OTTLA_SIM_SEEDS=$2; test=slow_disks_cost; shift 2 ;;
     --kafka) number "$@"; export OTTLA_SIM_SEEDS=$2; test=round_trips_to_kafka; shift 2 ;;
@@ -60,6 +62,4 @@ while [ $# -gt 0 ]; do
   esac
 done
 [ -n "${OTTLA_SIM_SEEDS:-}${OTTLA_SIM_SEED:-}${OTTLA_SIM_MINUTES:-}" ] || usage
-# Optimised a little, with all assertions: four times as many seeds in the same time.
-export CARGO_PROFILE_TEST_OPT_LEVEL=${CARGO_PROFILE_TEST_OPT_LEVEL:-1}
-exec cargo test --locked -p ottla-sim "$test" -- --nocapture
+exec cargo test --locked --profile sim -p ottla-sim "$test" -- --nocapture

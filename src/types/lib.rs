@@ -11,7 +11,7 @@
 //! - [`remote`]: segments in remote storage, and the keys of their objects
 //! - [`datetime`]: dates as text; [`text`]: text in any encoding; [`properties`]: Java's properties files
 //! - [`subject_strategy`]: how a schema's subject follows from its topic
-//! - [`coverage`]: marks at rare branches, for the simulation
+//! - [`coverage`]: marks at rare branches, for the simulation; [`head_start`]: counters that begin near their end there
 
 pub mod backoff;
 pub mod bandwidth;
@@ -20,6 +20,7 @@ pub mod coverage;
 pub mod datetime;
 pub mod error_code;
 pub mod guarded_bytes;
+pub mod head_start;
 pub mod ids;
 pub mod machine;
 pub mod properties;

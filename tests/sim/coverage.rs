@@ -7,12 +7,13 @@ use std::path::Path;
 const MARK: &str = "ottla_types::reached!(";
 
 /// For each mark in the source, the number of seeds that have reached it, and the first of them.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Coverage(BTreeMap<String, Option<(u64, u64)>>);
 
 impl Coverage {
-    pub fn of_source() -> Coverage {
-        Coverage(marks_in_source().into_iter().map(|name| (name, None)).collect())
+    /// Adds the marks that no seed has reached.
+    pub fn with_all_of_source(self) -> Coverage {
+        Coverage(marks_in_source().into_iter().map(|name| (name, None)).chain(self.0).collect())
     }
 
     pub fn add(&mut self, seed: u64, marks: &BTreeSet<&str>) {

@@ -9,13 +9,15 @@ use ottla_broker::metrics::Names;
 use ottla_log::Log;
 use ottla_metadata::Image;
 use ottla_protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
+use ottla_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use ottla_storage::Disk;
 use parking_lot::Mutex;
 use turmoil::Sim;
 
+use crate::client::Client;
 use crate::ending;
 use crate::tiering::Tiers;
-use crate::workload::Surroundings;
+use crate::workload::{Surroundings, TOPIC};
 use crate::world::machine::Machine;
 
 pub const PROPERTIES: &str = "log.segment.delete.delay.ms=500\nconnections.max.idle.ms=5000\n";
@@ -89,6 +91,9 @@ impl Leaks {
         }
         for machine in machines {
             check_disk(machine, &image).map_err(|what| format!("{}: {what}", machine.name))?;
+            if let Some(client) = machine.links.forsaken_by(&machine.name) {
+                return Err(format!("{} still has a connection to {client}", machine.name));
+            }
         }
         if let Some(name) = &*self.with_sessions.lock() {
             return Err(format!("{name} has share sessions"));
@@ -107,7 +112,7 @@ fn topics(image: &Image) -> Vec<String> {
 /// True for the folder of a partition, also while it is being removed.
 fn is_of_a_user(name: &str) -> bool {
     let is_numbered = |part: &str| part.starts_with(|first: char| first.is_ascii_digit());
-    !is_internal(name) && name.split('-').skip(1).any(is_numbered)
+    !is_internal(name) && !name.starts_with("catalog") && name.split('-').skip(1).any(is_numbered)
 }
 
 fn check_disk(machine: &Machine, image: &Image) -> Result<(), String> {
@@ -135,12 +140,26 @@ fn check_disk(machine: &Machine, image: &Image) -> Result<(), String> {
     Ok(())
 }
 
+/// Opens a fetch session for each partition of the clients' topic. Returns their client, which is never used again.
+async fn abandon_sessions(around: &Surroundings) -> Client {
+    let mut client = around.client("deserter");
+    for partition in 0..around.plan.partitions {
+        let Some((topic_id, leader)) = client.leader(TOPIC, partition).await else { continue };
+        let partitions = vec![FetchPartition { partition, ..Default::default() }];
+        let topics = vec![FetchTopic { topic_id, partitions, ..Default::default() }];
+        _ = client
+            .ask(&leader, &FetchRequest { session_epoch: 0, topics, ..Default::default() })
+            .await;
+    }
+    client
+}
+
 async fn delete_all(
     around: Surroundings,
     machines: Vec<Arc<Machine>>,
     with_sessions: Arc<Mutex<Option<String>>>,
 ) -> turmoil::Result {
-    let mut client = around.client("sweeper");
+    let (mut client, _deserter) = (around.client("sweeper"), abandon_sessions(&around).await);
     loop {
         let names = ending::newest_image(&machines).map(|it| topics(&it)).unwrap_or_default();
         if !names.is_empty() {

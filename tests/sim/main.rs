@@ -58,6 +58,9 @@ mod world;
 
 use options::Options;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Number of seeds that `acknowledged_records_survive_faults` runs. `same_seed_gives_the_same_history` takes the next two.
 const SEEDS: u64 = 6;
 
@@ -84,6 +87,21 @@ fn same_seed_gives_the_same_history() {
 #[test]
 fn acknowledged_records_survive_faults() {
     seeds::run_all(Options::of, SEEDS);
+}
+
+#[test]
+fn scenarios_break_no_promise() {
+    seeds::run_all(Options::scenarios, 1);
+}
+
+#[test]
+fn one_full_disk_holds_nobody_up() {
+    seeds::run_all(Options::full_disk, 1);
+}
+
+#[test]
+fn voters_change_while_some_are_silent() {
+    seeds::run_all(Options::voter_changes, 1);
 }
 
 #[test]

@@ -124,7 +124,44 @@ impl Options {
         }
     }
 
+    /// Returns a run whose faults come in an order that does harm.
+    pub fn scenarios(seed: u64) -> Options {
+        let drawn = Options::drawn_as(seed, true);
+        Options { nodes: drawn.nodes.min(4), ..drawn }
+    }
+
+    /// Returns a run in which one disk is full for a while, and nothing else fails.
+    pub fn full_disk(seed: u64) -> Options {
+        let plan = Plan { votes: false, ..Plan::of(seed) };
+        let working = Duration::from_secs(8);
+        Options {
+            plan,
+            working,
+            faults: false,
+            fills: true,
+            steady: false,
+            ..Options::steady(seed)
+        }
+    }
+
+    /// Returns a run in which voters are removed and added while some are not heard.
+    pub fn voter_changes(seed: u64) -> Options {
+        let (plan, working) =
+            (Plan { votes: true, leisure: 10, ..Plan::of(seed) }, Duration::from_secs(8));
+        Options {
+            plan,
+            working,
+            steady: false,
+            weights: Weights::of_silence(),
+            ..Options::steady(seed)
+        }
+    }
+
     pub fn drawn(seed: u64) -> Options {
+        Options::drawn_as(seed, false)
+    }
+
+    fn drawn_as(seed: u64, is_scripted: bool) -> Options {
         let nodes = match mix(seed ^ 0x0de5) % 32 {
             0..22 => 3,
             22..28 => 4,
@@ -133,9 +170,9 @@ impl Options {
         };
         let (working, flush) = (Duration::from_secs(8), mix(seed).is_multiple_of(3));
         let rolls = mix(seed ^ 0x5e9).is_multiple_of(2);
-        let lot = mix(seed ^ 0xca1f) % 16;
+        let lot = if is_scripted { 15 } else { mix(seed ^ 0xca1f) % 16 };
         let (faults, fills, copied, walled) = (lot > 3, lot == 1, lot == 2, lot == 3);
-        let scripted = faults && mix(seed ^ 0x5ce7).is_multiple_of(4);
+        let scripted = is_scripted || (faults && mix(seed ^ 0x5ce7).is_multiple_of(4));
         let hasty = scripted || mix(seed ^ 0x4a57).is_multiple_of(2);
         let disk = Duration::from_micros([0, 300, 3_000, 12_000][mix(seed ^ 0xd15c) as usize % 4]);
         // An upgrade takes nodes down.
@@ -147,6 +184,7 @@ impl Options {
         plan.votes &= !mixed && !copied && !walled;
         if scripted {
             plan.follow_scripts();
+            plan.founders = plan.founders.max(1);
             plan.reassigns = false;
             plan.votes = false;
         }

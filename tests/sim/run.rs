@@ -5,8 +5,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use ottla_types::coverage;
 use ottla_types::random::mix;
+use ottla_types::{ProducerEpoch, coverage, head_start};
 use turmoil::Sim;
 
 use crate::checker::{self, report::Report};
@@ -21,6 +21,7 @@ use crate::panics;
 use crate::queues::{self, Queue};
 use crate::round_trip::RoundTrips;
 use crate::streams::{self, Application};
+use crate::tiering::plan::Mistake;
 use crate::tiering::{self, Tiers};
 use crate::trace::{self, Trace};
 use crate::workload::lost_disk;
@@ -49,6 +50,17 @@ const COPIED: Duration = Duration::from_secs(3);
 /// The time until a stopped process is started again.
 const RESTART: Duration = Duration::from_millis(700);
 
+/// The coverage marks of damage that no crash may leave behind.
+const LOST_FILES: [&str; 4] = [
+    "log: a lost catalog is rebuilt from the segments",
+    "log: a segment is shorter than what was synced",
+    "log: recovery misses a segment",
+    "log: the folder of a log is gone",
+];
+
+/// The count of runs in which files were taken.
+const TAKEN_FILES: &str = "losses of files";
+
 #[derive(Debug)]
 pub struct Outcome {
     pub lines: Vec<String>,
@@ -68,10 +80,18 @@ pub fn run(options: &Options) -> Outcome {
     let trace = Arc::<Trace>::default();
     let recorder = Arc::new(Recorder::new(&trace));
     let listening = trace::listen(&trace);
+    head_start::set_first_producer_epoch(ProducerEpoch(options.plan.first_epoch));
     let running = || Run::new(options, &trace, &recorder).finish();
     let finished = catch_unwind(AssertUnwindSafe(running))
         .unwrap_or_else(|_| Err(format!("panicked: {}", panics::take().unwrap_or_default())));
     drop(listening);
+    let marks = coverage::take();
+    let damage =
+        LOST_FILES.iter().find(|it| marks.contains(*it) && recorder.count_of(TAKEN_FILES) == 0);
+    let finished = finished.and_then(|report| match damage {
+        Some(damage) => Err(format!("no file was taken, and yet: {damage}")),
+        None => Ok(report),
+    });
     let (report, complaint) = match finished {
         Ok(report) => (report, None),
         Err(complaint) => (Report::default(), Some(complaint)),
@@ -87,7 +107,7 @@ pub fn run(options: &Options) -> Outcome {
         simulated: trace.now(),
         complaint,
         report,
-        marks: coverage::take(),
+        marks,
     }
 }
 
@@ -140,8 +160,8 @@ impl Run<'_> {
             let on = Arc::clone(machine);
             sim.host(machine.name.as_str(), move || node::run(Arc::clone(&on), properties.clone()));
         }
-        let copies = options
-            .copied
+        let is_cloned = options.plan.tiering.is_some_and(|it| it.mistake == Some(Mistake::Clone));
+        let copies = (options.copied || is_cloned)
             .then(|| Copies::new(&machines, &mut sim, options.voters(), &options.properties()));
         let late = options.joins_late().map(|late| format!("n{late}"));
         if let Some(late) = &late {
@@ -215,11 +235,18 @@ impl Run<'_> {
                     trips.act(&mut self.sim, &mut self.invariants).map_err(|it| it.to_string())?
                 }
                 None if !is_calm => self.faults.act(&mut self.sim, &self.machines, &self.around),
-                None if !was_calm => self.faults.end(&mut self.sim, &self.machines, &self.around),
+                None if !was_calm => {
+                    self.stop_clones();
+                    self.faults.end(&mut self.sim, &self.machines, &self.around);
+                }
                 None => {}
             }
             self.tiers.iter_mut().for_each(Tiers::act);
             was_calm = is_calm;
+        }
+        self.stop_clones();
+        if self.machines.iter().any(|it| it.has_lost_files()) {
+            self.around.recorder.count(TAKEN_FILES);
         }
         if self.options.has_outage {
             self.serve_through_an_outage()?;
@@ -279,7 +306,14 @@ impl Run<'_> {
         Ok(report)
     }
 
+    fn stop_clones(&mut self) {
+        if let Some(clones) = self.copies.take_if(|_| self.tiers.is_some()) {
+            clones.stop(&mut self.sim);
+        }
+    }
+
     fn serve_through_an_outage(&mut self) -> Result<(), String> {
+        self.tiers.iter_mut().for_each(Tiers::calm_down);
         let node = self.faults.end_but_for_one_node(&mut self.sim, &self.machines, &self.around);
         let outage = Outage::start(node, &mut self.sim, &self.around);
         while !outage.is_mastered(&self.machines)? {
@@ -336,7 +370,9 @@ impl Run<'_> {
         while self.around.trace.now() < until {
             self.step()?;
         }
-        if let Some(tiers) = self.tiers.as_mut().filter(|_| self.faults.has_restored()) {
+        if let Some(tiers) =
+            self.tiers.as_mut().filter(|it| self.faults.has_restored() || it.is_cloned())
+        {
             tiers.remove_named_markers();
         }
         Ok(())
@@ -369,6 +405,9 @@ impl Run<'_> {
             if now >= COPIED && !copies.are_started() {
                 self.around.trace.note("fault", "copies of all nodes are started");
                 copies.start(&self.machines, &mut self.sim, now);
+                if let Some(tiers) = &self.tiers {
+                    copies.set_apart(&self.machines).iter().for_each(|clone| tiers.connect(clone));
+                }
             }
             copies.look(now)?;
         }

@@ -49,7 +49,7 @@ pub fn run_all(options: fn(u64) -> Options, usually: u64) {
             number("OTTLA_SIM_SEEDS").unwrap_or(if limit.is_some() { u64::MAX } else { usually })
         }
     };
-    let (coverage, played) = (Mutex::new(Coverage::of_source()), AtomicU64::new(0));
+    let (coverage, played) = (Mutex::new(Coverage::default()), AtomicU64::new(0));
     let (from, next) = (first(), AtomicU64::new(0));
     let (failures, operations) = (Mutex::new(BTreeMap::new()), AtomicU64::new(0));
     let stops = std::env::var_os("OTTLA_SIM_STOP").is_some();
@@ -92,7 +92,7 @@ pub fn run_all(options: fn(u64) -> Options, usually: u64) {
     });
     let (seconds, count) = (began.elapsed().as_secs_f64(), played.into_inner());
     if count >= COVERAGE_FROM {
-        print!("{}", coverage.into_inner());
+        print!("{}", coverage.into_inner().with_all_of_source());
     }
     for ((anomaly, why), count) in allowed.into_inner() {
         println!("{anomaly:?}: {count}, allowed ({why:?})");

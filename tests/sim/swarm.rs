@@ -18,7 +18,7 @@ use crate::workload::plan::Plan;
 const SINGLE: [fn(u64) -> Options; 8] = [
     Options::of,
     Options::of,
-    Options::of,
+    Options::scenarios,
     Options::mirror,
     Options::round_trips,
     Options::queues,

@@ -11,7 +11,7 @@ use crate::transaction::interruption::{
 };
 use ottla_types::{
     LeaderEpoch, Monotonic, PartitionId, ProducerEpoch, ProducerId, ProducerIdAndEpoch,
-    TimestampMs, TopicPartition,
+    TimestampMs, TopicPartition, head_start,
 };
 
 /// The last epoch with which a client may write. The one above it is for the marker that ends its
@@ -112,7 +112,7 @@ impl Transaction {
     /// A transactional id that was not used before.
     pub(super) fn new(id: ProducerId, timeout_ms: i32, now: TimestampMs) -> Transaction {
         Transaction {
-            producer: ProducerIdAndEpoch { id, epoch: ProducerEpoch(0) },
+            producer: ProducerIdAndEpoch { id, epoch: head_start::first_producer_epoch() },
             last_epoch: ProducerEpoch::NONE,
             previous_id: ProducerId::NONE,
             next_id: ProducerId::NONE,

@@ -143,7 +143,10 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for ((anomaly, allowed), count) in &self.counts {
+        // A failure's first line is taken for its kind.
+        let (failed, excused): (Vec<_>, Vec<_>) =
+            self.counts.iter().partition(|((_, why), _)| why.is_none());
+        for ((anomaly, allowed), count) in failed.into_iter().chain(excused) {
             match allowed {
                 None => writeln!(f, "{anomaly:?}: {count}")?,
                 Some(why) => writeln!(f, "{anomaly:?}: {count}, allowed ({why:?})")?,

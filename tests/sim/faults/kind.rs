@@ -34,6 +34,8 @@ pub enum Kind {
     DisksReplaced(i32),
     /// The machine comes back with a snapshot of its disks from early in the run.
     DisksRestored(i32),
+    /// The machine comes back without its catalog, or some files of a partition. The random number selects them.
+    FilesLost(i32, u64),
     /// A bit flips in a sealed segment. The random number selects it.
     Rotten(i32, u64),
     /// Links (from, to) let nothing through, or nothing of that service. Everything arrives later.
@@ -105,6 +107,7 @@ impl Kind {
             Family::Rot => Kind::Rotten(id, random.below(u64::MAX)),
             Family::NewDisks => Kind::DisksReplaced(id),
             Family::OldDisks => Kind::DisksRestored(id),
+            Family::LostFiles => Kind::FilesLost(id, random.below(u64::MAX)),
             Family::WallClock => {
                 Kind::WallClock(id, [-3_600_000, -1_500, 1_500, 3_600_000][below(4)])
             }
@@ -137,6 +140,7 @@ impl Kind {
             | Kind::WithoutPowerWithin(..)
             | Kind::DisksReplaced(_)
             | Kind::DisksRestored(_)
+            | Kind::FilesLost(..)
             | Kind::SlowDisk(..)
             | Kind::BusyThreads(..)
             | Kind::Stalled(_) => 4_000,
@@ -156,7 +160,8 @@ impl Kind {
             | Kind::Detached(id)
             | Kind::WithoutPowerWithin(id, _)
             | Kind::DisksReplaced(id)
-            | Kind::DisksRestored(id) => Some(*id),
+            | Kind::DisksRestored(id)
+            | Kind::FilesLost(id, _) => Some(*id),
             _ => None,
         }
     }
@@ -191,7 +196,8 @@ impl Kind {
             | Kind::WithoutPowerWithin(id, _)
             | Kind::FailedSync(id, _)
             | Kind::DisksReplaced(id)
-            | Kind::DisksRestored(id) => Some(*id),
+            | Kind::DisksRestored(id)
+            | Kind::FilesLost(id, _) => Some(*id),
             _ => None,
         }
     }

@@ -70,6 +70,8 @@ pub struct Faults {
     deposes: bool,
     /// True if nothing fails except that a follower dies, and its leader as soon as it is back.
     strands: bool,
+    /// The last time at which there was no active controller, in runs that depose.
+    vacant_at: Duration,
     /// The leader that dies next.
     left_alone: Option<i32>,
     /// The node whose disk will be full while nothing else fails.
@@ -97,7 +99,7 @@ pub struct Faults {
     /// The time when a snapshot of each machine is taken, in runs that may restore one.
     snapshots_at: Option<Duration>,
     snapshots: BTreeMap<i32, Machine>,
-    /// The node whose disks were replaced, by new ones or by a snapshot.
+    /// The node whose disks were replaced, by new ones or by a snapshot, or have lost files.
     replaced: Option<i32>,
     /// True if the quorum may have shrunk to two voters: then neither can be lost.
     few_voters: bool,
@@ -113,6 +115,7 @@ impl Faults {
             steady: options.steady,
             deposes: options.queue.is_some_and(|queue| queue.deposes),
             strands: options.plan.is_unclean(),
+            vacant_at: Duration::ZERO,
             left_alone: None,
             fills: options.fills.then_some(1 + (mix(options.seed ^ 0xf111) % 3) as i32),
             walls: options.walled,
@@ -127,9 +130,7 @@ impl Faults {
             stage: options.scripted.then(Stage::default),
             rotten: None,
             weights: options.weights.clone(),
-            snapshots_at: options
-                .weights
-                .has(Family::OldDisks)
+            snapshots_at: (options.scripted || options.weights.has(Family::OldDisks))
                 .then(|| Duration::from_millis(500 + mix(options.seed ^ 0x5a9) % 3_000)),
             snapshots: BTreeMap::new(),
             replaced: None,
@@ -193,7 +194,9 @@ impl Faults {
         let machine = self.strike(machines);
         let kind =
             Kind::draw(self.weights.draw(&*self.random), &*self.random, machine, machines, around);
-        if !self.may_begin(&kind, machines) {
+        // Nobody can tell what a restored voter has forgotten, if a second one lags and the others are out of reach.
+        let is_blind = matches!(kind, Kind::DisksRestored(_)) && !have_voters_all_entries(machines);
+        if is_blind || !self.may_begin(&kind, machines) {
             return;
         }
         let lasts = Duration::from_millis(50 + self.random.below(kind.longest_ms())) / self.haste;
@@ -219,7 +222,14 @@ impl Faults {
         machines: &[Arc<Machine>],
         around: &Surroundings,
     ) {
-        let Some(controller) = active_controller(machines) else { return };
+        // Brokers have to renew their sessions with a new controller, or these faults would add up to a long one.
+        let controller = active_controller(machines);
+        self.vacant_at = if controller.is_none() { around.trace.now() } else { self.vacant_at };
+        let Some(controller) =
+            controller.filter(|_| around.trace.now() > self.vacant_at + RECOVERY)
+        else {
+            return;
+        };
         let place = TopicPartition::new(TOPIC, around.some_partition(&*self.random));
         let image = controller.server().map(|server| server.controller().metadata().image());
         let leader = image.and_then(|image| image.partition(&place)?.leader);
@@ -392,7 +402,7 @@ impl Faults {
                 return self.replaced.is_none() && is_the_one && self.losses.is_whole(machines);
             }
             Kind::DisksRestored(id) if !self.snapshots.contains_key(id) => return false,
-            Kind::DisksReplaced(_) | Kind::DisksRestored(_)
+            Kind::DisksReplaced(_) | Kind::DisksRestored(_) | Kind::FilesLost(..)
                 if self.few_voters || self.replaced.is_some() || self.rotten.is_some() =>
             {
                 return false;
@@ -442,6 +452,13 @@ impl Faults {
                 self.replaced = Some(*id);
                 kill(machine, Power::Off, sim, around);
                 machine.restore(snapshot);
+            }
+            Kind::FilesLost(id, chosen) => {
+                let Some(machine) = on(id) else { return };
+                self.replaced = Some(*id);
+                kill(machine, Power::Off, sim, around);
+                let what = machine.lose_files(*chosen).unwrap_or_else(|error| error.to_string());
+                around.trace.note(&machine.name, what);
             }
             Kind::Rotten(id, chosen) => {
                 let Some(machine) = on(id) else { return };
@@ -500,7 +517,8 @@ impl Faults {
             | Kind::Detached(id)
             | Kind::WithoutPowerWithin(id, _)
             | Kind::DisksReplaced(id)
-            | Kind::DisksRestored(id) => {
+            | Kind::DisksRestored(id)
+            | Kind::FilesLost(id, _) => {
                 let Some(machine) = on(id) else { return };
                 if sim.is_host_running(machine.name.as_str()) {
                     // The call at which it was to die has not come.
@@ -551,6 +569,13 @@ impl Faults {
 
 fn active_controller(machines: &[Arc<Machine>]) -> Option<&Arc<Machine>> {
     machines.iter().find(|it| it.server().is_some_and(|server| server.controller().is_active()))
+}
+
+fn have_voters_all_entries(machines: &[Arc<Machine>]) -> bool {
+    active_controller(machines).and_then(|it| it.server()).is_some_and(|server| {
+        let voters = server.controller().quorum().voters;
+        voters.windows(2).all(|pair| pair[0].log_end == pair[1].log_end)
+    })
 }
 
 /// Ends the machine's process. Without power its unsynced writes are lost, too.

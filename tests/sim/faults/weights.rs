@@ -23,11 +23,12 @@ pub enum Family {
     Rot,
     NewDisks,
     OldDisks,
+    LostFiles,
     WallClock,
     Drift,
 }
 
-const USUAL: [(Family, u64); 21] = [
+const USUAL: [(Family, u64); 22] = [
     (Family::Kill, 8),
     (Family::KillWithin, 8),
     (Family::Power, 4),
@@ -47,6 +48,7 @@ const USUAL: [(Family, u64); 21] = [
     (Family::Rot, 4),
     (Family::NewDisks, 1),
     (Family::OldDisks, 0),
+    (Family::LostFiles, 0),
     (Family::WallClock, 4),
     (Family::Drift, 3),
 ];
@@ -58,6 +60,11 @@ pub struct Weights(Vec<(Family, u64)>);
 impl Weights {
     pub fn usual() -> Weights {
         Weights(USUAL.into_iter().filter(|(_, weight)| *weight > 0).collect())
+    }
+
+    /// Only faults that no process ends with. A restart would mend much.
+    pub fn of_silence() -> Weights {
+        Weights(vec![(Family::Cut, 1), (Family::CutControllers, 1), (Family::Pause, 1)])
     }
 
     /// Leaves out most families or few. A run with few reaches states that the others would prevent.

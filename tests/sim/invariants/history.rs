@@ -10,7 +10,7 @@ use ottla_log::Log;
 use ottla_metadata::Image;
 use ottla_record::batches;
 use ottla_replication::{Isolation, ListOffset, ListOffsetCaller, Partition};
-use ottla_types::{LeaderEpoch, NodeId, Offset, TopicPartition};
+use ottla_types::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition};
 
 use super::responses::ClientResponse;
 use super::writers::{Writers, Written};
@@ -35,6 +35,8 @@ pub struct Moment<'a> {
     pub now: Duration,
     pub server: &'a Arc<Server>,
     pub is_paused: bool,
+    /// True if files were taken from its machine.
+    pub has_lost_files: bool,
     /// The newest metadata that any node has.
     pub newest: Option<&'a Image>,
 }
@@ -49,6 +51,8 @@ pub struct History {
     batches: Vec<Known>,
     /// The leader of each leader epoch, with its last high watermark.
     leaders_by_epoch: BTreeMap<LeaderEpoch, (i32, Offset)>,
+    /// The highest partition epoch that the leader of each leader epoch has known.
+    partition_epochs: BTreeMap<LeaderEpoch, PartitionEpoch>,
     replicas: BTreeMap<i32, Replica>,
     /// The time since which two nodes have answered as the leader, and true if the earlier one is
     /// fenced.
@@ -141,6 +145,7 @@ impl History {
             committed: Offset::ZERO,
             batches: Vec::new(),
             leaders_by_epoch: BTreeMap::new(),
+            partition_epochs: BTreeMap::new(),
             replicas: BTreeMap::new(),
             two_answer_since: None,
             deposed_at: BTreeMap::new(),
@@ -212,7 +217,7 @@ impl History {
             }
             (compared, found) = (known.compared, known.found);
             is_cut = ends.end < known.ends.end;
-        } else if log.recovery().lost_below_recovery_point {
+        } else if log.recovery().lost_below_recovery_point && !moment.has_lost_files {
             return Err(format!("has lost what was on the disk: {:?}", log.recovery()));
         }
         if !ends.are_ordered() {
@@ -236,7 +241,7 @@ impl History {
         Ok(news)
     }
 
-    /// A leader epoch has one leader. It is in the ISR, and its high watermark does not fall.
+    /// A leader epoch has one leader. It is in the ISR. Its high watermark and its partition epoch do not fall.
     fn leads(
         &mut self,
         node: i32,
@@ -247,6 +252,10 @@ impl History {
         let described = partition.describe();
         if described.role == "leader" && !described.isr.contains(&NodeId(node)) {
             return Err("is led by a node that is not in the ISR".to_owned());
+        }
+        let now = described.partition_epoch;
+        if let Some(before) = self.partition_epochs.insert(led_epoch, now).filter(|it| *it > now) {
+            return Err(format!("fell back to partition epoch {now} from {before} in {led_epoch}"));
         }
         let noted = partition.log().latest_epoch();
         if noted != Some(led_epoch) {

@@ -100,6 +100,13 @@ fn follows(before: &Image, after: &Image, unclean_topic: Option<&str>) -> Result
     for (topic, index, new) in after.partitions() {
         let known = before.topic_by_id(topic.id).and_then(|topic| topic.partition(index));
         let Some(old) = known.filter(|old| **old != *new) else { continue };
+        let is_stranger = |node: &&NodeId| !old.is_replica(**node) && !new.adding.contains(node);
+        if let Some(node) = new.replicas.iter().find(is_stranger).filter(|_| to == from.plus(1)) {
+            return Err(format!(
+                "{}-{index}: broker {node} is a replica at {to}, and was never being added",
+                topic.name
+            ));
+        }
         let is_first = before.awaits_first_leader(topic.id, index);
         follows_in(old, new, after, is_first, unclean_topic == Some(topic.name.as_str())).map_err(
             |what| format!("{}-{index}: {what}: {old:?} at {from}, {new:?} at {to}", topic.name),

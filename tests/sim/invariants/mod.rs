@@ -2,6 +2,7 @@
 //! the simulation, and only where something has changed.
 //!
 //! - one active controller in a term
+//! - [`processes`]: what a process claims of itself is true
 //! - [`metadata`]: the images of all nodes agree, and each may follow the one before
 //! - [`history`]: the committed records of each partition, and the replicas that must have them
 //! - [`writers`]: the producers of those records
@@ -15,6 +16,7 @@ mod fencings;
 mod full_disk;
 mod history;
 mod metadata;
+mod processes;
 pub mod responses;
 mod slow_disks;
 mod successor;
@@ -36,6 +38,7 @@ use full_disk::FullDisk;
 pub use history::CommittedBatch;
 use history::{History, Moment};
 use metadata::Metadata;
+use processes::Processes;
 use responses::Responses;
 use slow_disks::SlowDisks;
 use successor::Successor;
@@ -65,6 +68,8 @@ pub struct Invariants {
     /// The active controller of each term.
     controllers: BTreeMap<u64, i32>,
     metadata: Metadata,
+    /// Not in round trips, whose tools and Kafka write the markers too.
+    processes: Option<Processes>,
     histories: BTreeMap<PartitionKey, History>,
 }
 
@@ -88,6 +93,7 @@ impl Invariants {
             steps: 0,
             controllers: BTreeMap::new(),
             metadata: Metadata::default(),
+            processes: (options.round_trips == 0).then(Processes::default),
             histories: BTreeMap::new(),
         }
     }
@@ -181,6 +187,10 @@ impl Invariants {
                 return Err(format!("is active in term {term}, and so is n{known}"));
             }
         }
+        if let Some(processes) = &mut self.processes {
+            processes.look(machine, server, newest)?;
+        }
+        let (is_paused, has_lost_files) = (machine.pause.is_on(), machine.has_lost_files());
         let unclean_topic = self.is_unclean.then_some(TOPIC);
         self.metadata.look(machine.id, &server.controller().metadata().image(), unclean_topic)?;
         for partition in server.replicas().map(|all| all.online()).unwrap_or_default() {
@@ -190,8 +200,8 @@ impl Invariants {
                 continue;
             }
             let history = self.histories.entry(key).or_insert_with(|| History::of(name.clone()));
-            let is_paused = machine.pause.is_on();
-            let moment = Moment { step: self.steps, now, server, is_paused, newest };
+            let moment =
+                Moment { step: self.steps, now, server, is_paused, has_lost_files, newest };
             let changed = history.look(machine.id, &partition, &moment);
             news.extend(changed.map_err(|what| format!("{name} {what}"))?);
         }

@@ -96,7 +96,11 @@ impl PartitionCopy {
         match entry.fate {
             _ if !is_of_committed => Ok(()),
             Fate::Plain => Ok(()),
-            Fate::Ended { marker, is_committed: true } if Some(marker) < data_end => Ok(()),
+            Fate::Ended { marker, is_committed: true }
+                if data_end.is_none_or(|end| marker < end) =>
+            {
+                Ok(())
+            }
             fate => Err(format!("{value} was read at {offset} as committed, and is {fate:?}")),
         }
     }

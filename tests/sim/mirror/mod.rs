@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use ottla_types::Random;
+use ottla_types::{Offset, Random};
 use parking_lot::Mutex;
 use turmoil::Sim;
 
@@ -117,7 +117,11 @@ impl Mirroring {
         let image = invariants.newest_image().ok_or("there is no metadata")?;
         for (&(topic, index), copy) in &progress.copies {
             let complaint = |what: String| format!("{topic}-{index}: {what}");
-            let end = copy.end.ok_or_else(|| complaint("it is not promoted".to_owned()))?;
+            let is_late = self.scene.operator.lock().late_topics.contains(&topic);
+            let end = copy
+                .end
+                .or(is_late.then_some(Offset(i64::MAX)))
+                .ok_or_else(|| complaint("it is not promoted".to_owned()))?;
             let original = &source.topics[topic].partitions[index];
             let id = image.topic(topic).ok_or(format!("{topic} is gone"))?.id.0;
             let log = self.around.recorder.log(id, i32::try_from(index).unwrap());

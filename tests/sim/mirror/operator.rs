@@ -53,7 +53,11 @@ pub async fn run(around: Surroundings, scene: Arc<Scene>) -> turmoil::Result {
     if plan.is_one_by_one {
         operator.promote(vec![TOPIC.to_owned()]).await?;
     }
+    let mut late = operator.scene.source.lock().names();
+    late.retain(|name| !operator.scene.progress.lock().copies.contains_key(name));
     operator.promote(Vec::new()).await?;
+    let late = late.into_iter().map(|(topic, _)| topic).filter(|_| operator.is_forced);
+    operator.scene.operator.lock().late_topics.extend(late);
     if plan.is_source_lost {
         operator.take_source_down(Duration::ZERO);
     }

@@ -28,6 +28,8 @@ pub struct OperatorState {
     /// The last reason why it could not go on.
     pub waits_for: String,
     pub has_promoted: bool,
+    /// The topics that were not mirrored yet at a forced promotion. A later `mirror start` may bring them.
+    pub late_topics: Vec<&'static str>,
     pub has_verified: bool,
 }
 

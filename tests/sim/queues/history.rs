@@ -200,6 +200,8 @@ pub struct History {
     pub exchanges: Vec<Exchange>,
     pub alterations: Vec<Alteration>,
     pub reigns: Vec<Reign>,
+    /// Node, partition and time at which a replica was elected, and had yet to store its epoch.
+    pub elected: BTreeSet<(i32, i32, Duration)>,
     pub reset: Option<Reset>,
     /// From this time on nothing fails, no leader changes, and no worker begins to stall.
     pub calm_since: Duration,
@@ -273,6 +275,13 @@ impl History {
     /// Returns the reigns over `partition` in which the request may have been carried out.
     pub fn reigns_of(&self, exchange: &Exchange, partition: i32) -> Vec<Reign> {
         self.reigns_during(exchange.node, partition, exchange.invoked..exchange.completed)
+    }
+
+    /// True if the broker was about to lead the partition. It lets a fetch wait then.
+    pub fn was_elected(&self, exchange: &Exchange, partition: i32) -> bool {
+        let at = |time: Duration| (exchange.node, partition, time);
+        let (from, until) = (exchange.invoked.saturating_sub(STEP), exchange.completed);
+        self.elected.range(at(from)..=at(until)).next().is_some()
     }
 
     pub fn reigns_during(&self, node: i32, partition: i32, time: Range<Duration>) -> Vec<Reign> {

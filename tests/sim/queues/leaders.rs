@@ -1,7 +1,7 @@
 //! Watches who leads the group's partitions, and since when the cluster is calm. Workers are not told the
 //! leader epoch in which they acquire a record, but the checker has to know it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,10 +16,15 @@ use crate::world::machine::Machine;
 /// The time that brokers get to load their state and find each other, once the cluster is whole.
 const SETTLING: Duration = Duration::from_millis(500);
 
+/// A sleeper whose object was missing is read again after this time.
+const UNREADABLE: Duration = Duration::from_secs(5);
+
 #[derive(Debug, Default)]
 pub struct Leaders {
     /// Those that last end at `Duration::MAX`.
     pub reigns: Vec<Reign>,
+    /// Node, partition and time at which a replica was elected, and had yet to store its epoch.
+    pub elected: BTreeSet<(i32, i32, Duration)>,
     /// The highest log start that any leader has had, by partition.
     pub log_starts: BTreeMap<i32, Offset>,
     /// The same for the ends of the logs.
@@ -42,8 +47,12 @@ impl Leaders {
                     continue;
                 }
                 self.archives.entry(place.partition.0).or_default().learn(&replica.log());
-                let Some(epoch) = replica.leadership_epoch() else { continue };
                 let (node, partition) = (machine.id, place.partition.0);
+                let Some(epoch) = replica.leadership_epoch() else {
+                    let is_elected = replica.describe().role == "elected";
+                    self.elected.extend(is_elected.then_some((node, partition, now)));
+                    continue;
+                };
                 let ahead = machine.skew.ahead_ms(now);
                 let (until, ahead_ms) = (Duration::MAX, Ahead { least: ahead, most: ahead });
                 present.push(Reign { node, partition, epoch, from: now, until, ahead_ms });
@@ -73,6 +82,7 @@ impl Leaders {
         &mut self,
         machines: &[Arc<Machine>],
         image: Option<&Image>,
+        lacked_objects: bool,
         now: Duration,
     ) {
         let partitions = || image.into_iter().flat_map(|image| image.partitions()).map(|it| it.2);
@@ -82,7 +92,7 @@ impl Leaders {
             && partitions().all(|it| it.leader.is_some() && it.isr.len() == it.replicas.len())
             && machines.iter().all(|machine| machine.registration().is_some());
         if !is_calm {
-            self.calm_since = now + SETTLING;
+            self.calm_since = now + SETTLING + UNREADABLE * u32::from(lacked_objects);
         }
     }
 }

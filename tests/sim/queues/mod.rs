@@ -95,9 +95,11 @@ impl Queue {
         let image = invariants.newest_image().filter(|_| progress.is_ending);
         self.leaders.look(machines, now);
         progress.log_ends.clone_from(&self.leaders.log_ends);
-        self.leaders.look_for_calm(machines, image.map(|image| &**image), now);
-        if now > self.leaders.calm_since + PATIENCE {
-            let (what, operator) = (&self.waits_for, &progress.operator_waits_for);
+        let lacked_objects = self.around.plan.tiering.is_some_and(|it| it.strayed().is_some());
+        self.leaders.look_for_calm(machines, image.map(|image| &**image), lacked_objects, now);
+        let (what, operator) = (&self.waits_for, &progress.operator_waits_for);
+        // Once the queue is worked off, the run waits for something else, and says what.
+        if now > self.leaders.calm_since + PATIENCE && !(what.is_empty() && operator.is_empty()) {
             return Err(format!(
                 "the queue hangs for {PATIENCE:?} without faults: {what} {operator}"
             ));
@@ -159,6 +161,7 @@ impl Queue {
     pub fn judge(&self, machines: &[Arc<Machine>]) -> Result<(), String> {
         let mut history = self.scene.record(|history, _| std::mem::take(history));
         history.reigns.clone_from(&self.leaders.reigns);
+        history.elected.clone_from(&self.leaders.elected);
         history.calm_since = self.leaders.calm_since;
         // With sleepers the coordinators move too, and a new one may wait long for a follower that is cut off.
         history.has_only_short_faults = self.scene.plan.deposes && !self.scene.plan.has_sleepers();

@@ -195,8 +195,14 @@ impl RoundTrips {
         let epoch = |machine: &&Arc<Machine>| {
             machine.server()?.replicas()?.partition(&name).ok()?.log().latest_epoch()
         };
-        let latest = self.machines.iter().max_by_key(epoch).map(|machine| machine.id);
-        if let Some(id) = latest.filter(|id| !partition.last_known_elr.contains(&NodeId(*id))) {
+        let was_in_sync = |it: &&Arc<Machine>| partition.last_known_elr.contains(&NodeId(it.id));
+        let in_sync = self.machines.iter().filter(was_in_sync).filter_map(|it| epoch(&it)).max();
+        let doubtful = self
+            .machines
+            .iter()
+            .max_by_key(epoch)
+            .filter(|it| in_sync.is_some() && epoch(it) > in_sync);
+        if let Some(id) = doubtful.map(|machine| machine.id) {
             self.around
                 .trace
                 .note("operator", format_args!("stops n{id}, so that {name} gets a leader"));

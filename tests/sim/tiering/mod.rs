@@ -20,7 +20,8 @@ mod store;
 mod tiered;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::ops::Range;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::try_join;
@@ -28,15 +29,16 @@ use ottla_metadata::Image;
 use ottla_metadata::topic_name::REMOTE_LOG_METADATA;
 use ottla_replication::Partition;
 use ottla_types::remote::RemoteSegmentState;
-use ottla_types::{TimestampMs, TopicIdPartition};
+use ottla_types::{Offset, TimestampMs, TopicIdPartition};
 use parking_lot::Mutex;
 use turmoil::Sim;
 
 use crate::checker::history::{Action, History, Operation, Outcome};
 use crate::invariants::Invariants;
 use crate::workload::{Surroundings, TOPIC};
+use crate::world::copies::is_copy;
 use crate::world::machine::Machine;
-use plan::{Retention, TieringPlan};
+use plan::{Mistake, Retention, TieringPlan};
 use scene::{Leader, Observed, REMOTE_READS, RESTORES, Scene, UPLOADS};
 use segments::{Seen, Segments};
 use store::{Request, Store};
@@ -44,6 +46,9 @@ use tiered::{Moment, Tiered};
 
 /// The machine of the reader and the operator.
 pub const MACHINE: &str = "h0";
+
+/// The time from which a node has another store.
+const STRAYS: Duration = Duration::from_secs(2);
 
 /// The tiers of one run.
 pub struct Tiers {
@@ -57,6 +62,10 @@ pub struct Tiers {
     latest: TimestampMs,
     /// The lines of the timeline that the operator has read.
     lines_read: usize,
+    /// The node that is yet to get another store.
+    strays: Option<i32>,
+    /// In a run with another store, the offsets that each replica had on its disk at the last look.
+    local: BTreeMap<(i32, TopicIdPartition), (Weak<Partition>, Range<Offset>)>,
 }
 
 impl Tiers {
@@ -85,28 +94,55 @@ impl Tiers {
             partitions: BTreeMap::new(),
             latest: around.timestamp(),
             lines_read: 0,
+            strays: plan.strayed(),
+            local: BTreeMap::new(),
         }
     }
 
     /// Begins and ends the store's faults.
     pub fn act(&mut self) {
         self.store.act();
+        if let Some(node) = self.strays.take_if(|_| self.around.trace.now() >= STRAYS) {
+            self.store.lead_astray(Some(node));
+            let doomed =
+                self.segments.all().filter(|(_, it)| it.state == RemoteSegmentState::DeleteStarted);
+            doomed.for_each(|(_, segment)| self.store.note_doomed(segment.id));
+        }
+    }
+
+    /// Gives a clone the store.
+    pub fn connect(&self, machine: &Arc<Machine>) {
+        self.store.connect(machine);
+    }
+
+    pub fn is_cloned(&self) -> bool {
+        self.plan.mistake == Some(Mistake::Clone)
+    }
+
+    /// Ends the store's faults, and has the operator put things right.
+    pub fn calm_down(&mut self) {
+        self.store.calm_down();
+        if self.plan.strayed().is_some() {
+            self.store.lead_astray(None);
+            self.store.gather(|key| self.segments.is_finished(key.id));
+        }
     }
 
     pub fn begin_ending(&mut self) {
-        self.store.calm_down();
+        self.calm_down();
         self.scene.lock().is_ending = true;
     }
 
-    /// A broker that was restored from a snapshot cannot tell its lost past from a running copy, and deletes no objects.
-    /// The operator knows better, and removes the markers that its log names.
+    /// A broker that was restored from a snapshot cannot tell its lost past from a running copy, and deletes no objects. Nor
+    /// does one that has seen a clone. The operator knows that none runs, and removes the markers that the brokers' logs name.
     pub fn remove_named_markers(&mut self) {
         for line in self.around.trace.lines_from(self.lines_read) {
             self.lines_read += 1;
-            let named = line
-                .split_once("has left the marker ")
-                .and_then(|(_, rest)| rest.split(' ').next());
-            named.inspect(|name| self.store.remove_marker(name));
+            let named = ["has left the marker ", "is gone for good, remove "]
+                .into_iter()
+                .find_map(|words| line.split_once(words)?.1.split(' ').next());
+            let is_own = line.split_whitespace().nth(1).is_some_and(|machine| !is_copy(machine));
+            named.filter(|_| is_own).inspect(|name| self.store.remove_marker(name));
         }
     }
 
@@ -149,10 +185,14 @@ impl Tiers {
         for (place, segment) in changes {
             let key = segment.key(place).to_string();
             self.around.trace.note("remote", format_args!("{key} is {:?}", segment.state));
+            if segment.state == RemoteSegmentState::DeleteStarted {
+                self.store.note_doomed(segment.id);
+            }
             let Some(tiered) = self.partitions.get_mut(&place) else { continue };
             if segment.state == RemoteSegmentState::CopyFinished {
                 self.around.recorder.count(UPLOADS);
-                let object = self.store.objects().remove(&key);
+                let object = self.store.object(&segment.key(place));
+                self.store.gather(|key| key.id == segment.id);
                 tiered.finish(&segment, object).map_err(|what| format!("{key} {what}"))?;
             } else {
                 tiered.forget(segment.id);
@@ -163,7 +203,7 @@ impl Tiers {
         if self.segments.is_behind() {
             return Ok(());
         }
-        self.check_requests()?;
+        self.check_requests(image)?;
         self.partitions.values_mut().try_for_each(Tiered::check_deleted)
     }
 
@@ -182,7 +222,10 @@ impl Tiers {
         let tiered = self.partitions.entry(place).or_insert_with(|| Tiered::of(name.clone()));
         let moment = Moment { plan: &self.plan, latest: self.latest, around: &self.around };
         tiered.look(machine.id, partition, &moment)?;
-        let newest = tiered.ledger.newest_reign();
+        let (newest, log_start) = (tiered.ledger.newest_reign(), tiered.ledger.start);
+        if self.plan.strayed().is_some_and(|strayed| strayed != machine.id) {
+            self.check_local_start(machine.id, place, partition, log_start)?;
+        }
         if let Some(epoch) = partition.leadership_epoch().filter(|epoch| *epoch == newest) {
             let log = partition.log();
             let leader = Leader {
@@ -199,6 +242,29 @@ impl Tiers {
         Ok(())
     }
 
+    /// A replica deletes only records that its own store has.
+    fn check_local_start(
+        &mut self,
+        node: i32,
+        place: TopicIdPartition,
+        partition: &Arc<Partition>,
+        log_start: Offset,
+    ) -> Result<(), String> {
+        let (replica, log) = (Arc::downgrade(partition), partition.log());
+        let start = log.local_log_start_offset();
+        let before =
+            self.local.insert((node, place), (replica.clone(), start..log.log_end_offset()));
+        // A follower that is restored begins behind its old end.
+        let before = before
+            .filter(|(known, had)| known.ptr_eq(&replica) && had.start < start && start <= had.end);
+        match before
+            .and_then(|(_, had)| self.store.first_missing(place, had.start.max(log_start)..start))
+        {
+            Some(missing) => Err(format!("has deleted {missing}, which its store lacks")),
+            None => Ok(()),
+        }
+    }
+
     /// What a leader takes from the bucket is of its own log.
     fn check_answers(&self) -> Result<(), String> {
         for (place, epoch, answer) in std::mem::take(&mut self.scene.lock().answers) {
@@ -211,8 +277,9 @@ impl Tiers {
         Ok(())
     }
 
-    /// No upload reaches above the last stable offset, and no object goes while its segment counts as finished.
-    fn check_requests(&self) -> Result<(), String> {
+    /// No upload reaches above the last stable offset, and no object goes while its segment counts as finished. The sweep of
+    /// a deleted topic needs no more than that deletion.
+    fn check_requests(&self, image: &Image) -> Result<(), String> {
         for (machine, request, key) in self.store.take_requests() {
             let stable = self.partitions.get(&key.partition).map(|it| it.ledger.stable);
             match (request, stable) {
@@ -221,7 +288,10 @@ impl Tiers {
                         "{machine} uploads {key}, and the last stable offset is {stable}"
                     ));
                 }
-                (Request::Delete, _) if self.segments.is_finished(key.id) => {
+                (Request::Delete, _)
+                    if self.segments.is_finished(key.id)
+                        && image.topic_by_id(key.partition.topic_id).is_some() =>
+                {
                     return Err(format!("{machine} deletes {key} before that is committed"));
                 }
                 (Request::Upload | Request::Delete, _) => {}

@@ -13,11 +13,21 @@ pub enum Retention {
     Bytes(usize),
 }
 
+/// What the operator does wrong for a while.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mistake {
+    /// A backup of all nodes runs in another network, with the same cluster id and the same bucket.
+    Clone,
+    /// That node has another store.
+    OtherStore(i32),
+}
+
 #[derive(Debug, Clone, Copy)]
 pub struct TieringPlan {
     pub retention: Retention,
     /// True if a replica is elected that lacks records which are in the bucket. The topic has two replicas then.
     pub is_unclean: bool,
+    pub mistake: Option<Mistake>,
     segment_bytes: u32,
     local_retention_ms: u32,
     local_retention_bytes: u32,
@@ -42,7 +52,17 @@ impl TieringPlan {
             starts_at_last_tiered: random.below(3) == 0,
             cache_bytes: pick(random, &[6_000, 20_000, 1 << 20]),
             fetch_wait_ms: 500,
+            mistake: match random.below(8) {
+                0 => Some(Mistake::Clone),
+                1 => Some(Mistake::OtherStore(pick(random, &[1, 2, 3]))),
+                _ => None,
+            },
         }
+    }
+
+    /// Returns the node that has another store for a while.
+    pub fn strayed(&self) -> Option<i32> {
+        if let Some(Mistake::OtherStore(node)) = self.mistake { Some(node) } else { None }
     }
 
     /// Returns it for a share group, whose deliveries are timed. Its reads are scattered, so they would take turns in a

@@ -1,7 +1,8 @@
 //! The object store of a run: its faults, and each machine's way to it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -10,11 +11,13 @@ use ottla_remote_store::{
     Bucket, Listing, MemoryStore, ObjectStore, StoreCondition, StoreFault, StoreFaults, StoreFuture,
 };
 use ottla_types::Random;
-use ottla_types::remote::ObjectKey;
+use ottla_types::remote::{ObjectKey, RemoteSegmentId};
+use ottla_types::{Offset, TopicIdPartition};
 use parking_lot::Mutex;
 
 use crate::mirror::plan::pick;
 use crate::workload::Surroundings;
+use crate::world::copies::is_copy;
 use crate::world::machine::Machine;
 
 /// The time that every answer takes.
@@ -33,12 +36,22 @@ pub enum Request {
     Delete,
 }
 
-/// The requests since the last look, each with the machine that sent it.
-type Requests = Arc<Mutex<Vec<(String, Request, ObjectKey)>>>;
+/// The stores, and what their ways share.
+#[derive(Debug)]
+struct Shared {
+    memory: MemoryStore,
+    /// The store that a node has by mistake.
+    other: MemoryStore,
+    /// That node; 0 if there is none.
+    strayed: AtomicI32,
+    /// The requests since the last look, each with the machine that sent it.
+    requests: Mutex<Vec<(String, Request, ObjectKey)>>,
+    /// The segments whose objects the cluster cannot be expected to delete.
+    foreign: Mutex<BTreeSet<RemoteSegmentId>>,
+}
 
 pub struct Store {
-    memory: MemoryStore,
-    requests: Requests,
+    shared: Arc<Shared>,
     around: Surroundings,
     random: Arc<dyn Random>,
     /// The time of the next change of its faults.
@@ -58,19 +71,77 @@ fn is_marker(key: &str) -> bool {
 impl Store {
     /// Makes an empty store, and gives it to the machines.
     pub fn new(machines: &[Arc<Machine>], around: &Surroundings) -> Store {
-        let (memory, requests) = (MemoryStore::new(around.seed), Requests::default());
-        for machine in machines {
-            let (memory, requests) = (memory.clone(), Arc::clone(&requests));
-            machine.connect_to(Arc::new(Way {
-                machine: Arc::downgrade(machine),
-                memory,
-                requests,
-            }));
-        }
+        let shared = Arc::new(Shared {
+            memory: MemoryStore::new(around.seed),
+            other: MemoryStore::new(around.seed),
+            strayed: AtomicI32::new(0),
+            requests: Mutex::default(),
+            foreign: Mutex::default(),
+        });
         let (around, random) = (around.clone(), around.random("store"));
-        let store = Store { memory, requests, around, random, next: Duration::from_millis(1_500) };
+        let store = Store { shared, around, random, next: Duration::from_millis(1_500) };
+        machines.iter().for_each(|machine| store.connect(machine));
         store.set(StoreCondition::Working, Vec::new());
         store
+    }
+
+    pub fn connect(&self, machine: &Arc<Machine>) {
+        let shared = Arc::clone(&self.shared);
+        machine.connect_to(Arc::new(Way {
+            machine: Arc::downgrade(machine),
+            id: machine.id,
+            shared,
+        }));
+    }
+
+    /// Gives a node the other store, or none.
+    pub fn lead_astray(&self, node: Option<i32>) {
+        self.around.trace.note("store", format_args!("the node with another store: {node:?}"));
+        self.shared.strayed.store(node.unwrap_or(0), Ordering::Relaxed);
+    }
+
+    /// Notes a segment that is to be deleted. If a node has the other store, it may delete it there.
+    pub fn note_doomed(&self, id: RemoteSegmentId) {
+        if self.shared.strayed.load(Ordering::Relaxed) != 0 {
+            self.shared.foreign.lock().insert(id);
+        }
+    }
+
+    /// Moves the objects that `is_needed` from the other store to the right one, once no node has the other any more.
+    pub fn gather(&self, is_needed: impl Fn(&ObjectKey) -> bool) {
+        let Shared { memory, other, strayed, .. } = &*self.shared;
+        for (key, bytes) in
+            other.objects().into_iter().filter(|_| strayed.load(Ordering::Relaxed) == 0)
+        {
+            if parse(&key).is_some_and(|it| is_needed(&it)) {
+                memory.tamper(&key, Some(bytes));
+                other.tamper(&key, None);
+            }
+        }
+    }
+
+    /// Returns the object of that key from either store.
+    pub fn object(&self, key: &ObjectKey) -> Option<Bytes> {
+        let mut objects =
+            self.shared.memory.objects().into_iter().chain(self.shared.other.objects());
+        objects.find(|(name, _)| parse(name).as_ref() == Some(key)).map(|(_, bytes)| bytes)
+    }
+
+    /// Returns the first of these offsets that no object in the right store has.
+    pub fn first_missing(&self, place: TopicIdPartition, offsets: Range<Offset>) -> Option<Offset> {
+        let objects = self.shared.memory.objects();
+        // They are in the order of their first offsets.
+        let keys = objects.keys().filter_map(|key| parse(key)).filter(|key| key.partition == place);
+        let end = keys.fold(offsets.start, |end, key| {
+            if key.start_offset <= end { end.max(key.next_offset) } else { end }
+        });
+        (end < offsets.end).then_some(end)
+    }
+
+    /// True for an object of the cluster's segments.
+    fn is_own(&self, key: &str) -> bool {
+        !is_marker(key)
+            && parse(key).is_none_or(|key| !self.shared.foreign.lock().contains(&key.id))
     }
 
     /// Changes the faults, if that is due.
@@ -95,13 +166,13 @@ impl Store {
     /// Ends the faults. Requests that are late take effect.
     pub fn calm_down(&self) {
         self.set(StoreCondition::Working, Vec::new());
-        self.memory.settle();
+        self.shared.memory.settle();
     }
 
     fn set(&self, condition: StoreCondition, per_thousand: Vec<(StoreFault, u64)>) {
         self.around.trace.note("store", format_args!("{condition:?} {per_thousand:?}"));
-        self.memory.set_condition(condition);
-        self.memory.set_faults(StoreFaults {
+        self.shared.memory.set_condition(condition);
+        self.shared.memory.set_faults(StoreFaults {
             per_thousand,
             latency: LATENCY,
             longest_delay: LATEST,
@@ -110,31 +181,33 @@ impl Store {
 
     /// Removes a marker, given its key below the cluster's folder.
     pub fn remove_marker(&self, name: &str) {
-        for key in self.memory.objects().keys().filter(|key| is_marker(key) && key.ends_with(name))
+        for key in
+            self.shared.memory.objects().keys().filter(|key| is_marker(key) && key.ends_with(name))
         {
             self.around.trace.note("operator", format_args!("removes {key}"));
-            self.memory.tamper(key, None);
+            self.shared.memory.tamper(key, None);
         }
     }
 
     pub fn take_requests(&self) -> Vec<(String, Request, ObjectKey)> {
-        std::mem::take(&mut self.requests.lock())
+        std::mem::take(&mut self.shared.requests.lock())
     }
 
-    /// Returns the objects by their keys below the cluster's folder, without the markers.
+    /// Returns the objects by their keys below the cluster's folder, without the markers and foreign ones.
     pub fn objects(&self) -> BTreeMap<String, Bytes> {
         let below = |key: String| parse(&key).map_or(key, |key| key.to_string());
-        let objects = self.memory.objects().into_iter().filter(|(key, _)| !is_marker(key));
+        let objects = self.shared.memory.objects().into_iter().filter(|(key, _)| self.is_own(key));
         objects.map(|(key, bytes)| (below(key), bytes)).collect()
     }
 
     /// Returns the key of an open upload that has parts. Nobody can find one without: the answer to its beginning
     /// was lost.
     pub fn open_upload(&self) -> Option<String> {
-        self.memory
+        self.shared
+            .memory
             .uploads()
             .into_iter()
-            .find(|upload| upload.parts > 0 && !is_marker(&upload.key))
+            .find(|upload| upload.parts > 0 && self.is_own(&upload.key))
             .map(|upload| upload.key)
     }
 }
@@ -143,21 +216,32 @@ impl Store {
 #[derive(Debug)]
 struct Way {
     machine: Weak<Machine>,
-    memory: MemoryStore,
-    requests: Requests,
+    id: i32,
+    shared: Arc<Shared>,
 }
 
 impl Way {
+    fn memory(&self) -> &MemoryStore {
+        let Shared { memory, other, strayed, .. } = &*self.shared;
+        if strayed.load(Ordering::Relaxed) == self.id { other } else { memory }
+    }
+
     fn pass<T: Send + 'static>(
         &self,
         noted: Option<(Request, &str)>,
         request: StoreFuture<T>,
     ) -> StoreFuture<T> {
         let noted = noted.and_then(|(request, key)| Some((request, parse(key)?)));
-        let (machine, requests) = (self.machine.clone(), Arc::clone(&self.requests));
+        let (machine, shared) = (self.machine.clone(), Arc::clone(&self.shared));
         Box::pin(async move {
             let name = runs(&machine).await;
-            requests.lock().extend(noted.map(|(request, key)| (name, request, key)));
+            match noted {
+                Some((Request::Upload, key)) if is_copy(&name) => {
+                    _ = shared.foreign.lock().insert(key.id)
+                }
+                Some((request, key)) => shared.requests.lock().push((name, request, key)),
+                None => {}
+            }
             let answer = request.await;
             runs(&machine).await;
             answer
@@ -177,34 +261,34 @@ async fn runs(machine: &Weak<Machine>) -> String {
 
 impl ObjectStore for Way {
     fn begin_upload(&self, key: &str) -> StoreFuture<String> {
-        self.pass(Some((Request::Upload, key)), self.memory.begin_upload(key))
+        self.pass(Some((Request::Upload, key)), self.memory().begin_upload(key))
     }
 
     fn upload_part(&self, key: &str, id: &str, index: usize, bytes: Bytes) -> StoreFuture<String> {
-        self.pass(None, self.memory.upload_part(key, id, index, bytes))
+        self.pass(None, self.memory().upload_part(key, id, index, bytes))
     }
 
     fn complete_upload(&self, key: &str, id: &str, tags: Vec<String>) -> StoreFuture<()> {
-        self.pass(None, self.memory.complete_upload(key, id, tags))
+        self.pass(None, self.memory().complete_upload(key, id, tags))
     }
 
     fn abort_upload(&self, key: &str, id: &str) -> StoreFuture<()> {
-        self.pass(None, self.memory.abort_upload(key, id))
+        self.pass(None, self.memory().abort_upload(key, id))
     }
 
     fn size(&self, key: &str) -> StoreFuture<u64> {
-        self.pass(None, self.memory.size(key))
+        self.pass(None, self.memory().size(key))
     }
 
     fn read(&self, key: &str, range: Range<u64>) -> StoreFuture<Bytes> {
-        self.pass(None, self.memory.read(key, range))
+        self.pass(None, self.memory().read(key, range))
     }
 
     fn delete(&self, key: &str) -> StoreFuture<()> {
-        self.pass(Some((Request::Delete, key)), self.memory.delete(key))
+        self.pass(Some((Request::Delete, key)), self.memory().delete(key))
     }
 
     fn list(&self, folder: &str, page: Option<String>) -> StoreFuture<Listing> {
-        self.pass(None, self.memory.list(folder, page))
+        self.pass(None, self.memory().list(folder, page))
     }
 }

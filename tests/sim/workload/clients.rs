@@ -8,8 +8,9 @@ use futures::stream::FuturesUnordered;
 
 use super::plan::Sending;
 use super::{
-    Surroundings, admin, consumer, feature_levels, idempotent, leader_moves, member, producer,
-    producer_ids, reassigner, rules, schemas, topic_churn, transactional, upkeep, voters,
+    Surroundings, admin, bookkeeper, consumer, disorder, feature_levels, idempotent, leader_moves,
+    member, producer, producer_ids, reassigner, rules, schemas, topic_churn, transactional, upkeep,
+    voters,
 };
 
 /// The clients' machines.
@@ -45,6 +46,12 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
     }
     for number in (0..around.plan.schemas).filter(|number| is_here(*number)) {
         all.push(Box::pin(schemas::run(around.clone(), number, until)));
+    }
+    if around.plan.disorders && is_here(1) {
+        all.push(Box::pin(disorder::run(around.clone(), until)));
+    }
+    if around.plan.keeps_offsets && is_here(0) {
+        all.push(Box::pin(bookkeeper::run(around.clone(), until)));
     }
     if around.plan.rules && is_here(1) {
         all.push(Box::pin(rules::run(around.clone(), until)));

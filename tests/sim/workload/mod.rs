@@ -4,6 +4,7 @@
 //! - [`clients`]: the clients, and their machines
 //! - [`plan`]: their work, drawn from the seed
 //! - [`producer`], [`idempotent`], [`transactional`], [`consumer`], [`member`]: write and read
+//! - [`disorder`]: writes what has to be refused; [`bookkeeper`]: commits offsets, and deletes their group
 //! - [`admin`], [`upkeep`], [`topic_churn`]: create, change and delete topics
 //! - [`schemas`]: register schemas; [`rules`]: makes and removes access rules
 //! - [`leader_moves`]: moves leaders; [`reassigner`]: moves replicas; [`lost_disk`]: gives a disk up
@@ -12,8 +13,10 @@
 //! - [`produce`]: the records of producers, their requests and the answers; [`extras`]: their keys and delays
 
 pub mod admin;
+pub mod bookkeeper;
 pub mod clients;
 pub mod consumer;
+pub mod disorder;
 pub mod extras;
 pub mod feature_levels;
 pub mod idempotent;

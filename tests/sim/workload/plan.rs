@@ -27,6 +27,12 @@ pub struct Plan {
     pub members: Vec<Protocol>,
     /// The producers with transactions.
     pub transactional: Vec<Generation>,
+    /// The epoch with which their transactional ids begin.
+    pub first_epoch: i16,
+    /// True if a producer's batches arrive out of order, and from its last epoch.
+    pub disorders: bool,
+    /// True if a client commits offsets, fetches them, and deletes their group.
+    pub keeps_offsets: bool,
     /// The number of clients that create topics, use them and delete them.
     pub founders: u32,
     /// True if a client changes the topic's configuration and deletes its oldest records.
@@ -82,6 +88,10 @@ impl Plan {
             readers,
             members,
             transactional,
+            first_epoch: [0, i16::MAX - 1 - random.below(12) as i16]
+                [usize::from(random.below(4) == 0)],
+            disorders: random.below(3) == 0,
+            keeps_offsets: random.below(3) == 0,
             founders,
             upkeep,
             moves,
@@ -106,6 +116,9 @@ impl Plan {
             readers: 1,
             members: Vec::new(),
             transactional: Vec::new(),
+            first_epoch: 0,
+            disorders: false,
+            keeps_offsets: false,
             founders: 0,
             upkeep: false,
             moves: false,
@@ -127,11 +140,11 @@ impl Plan {
         self.tiering.is_some_and(|tiering| tiering.is_unclean)
     }
 
-    /// Adds what scenarios of faults need: records that are acknowledged by the leader alone, and
-    /// leaders that come back to their places.
+    /// Adds what scenarios of faults need: records that are acknowledged by the leader alone, a reader of
+    /// offsets, and leaders that come back to their places.
     pub fn follow_scripts(&mut self) {
         self.producers = vec![Sending::Once, Sending::Idempotent];
-        self.moves = true;
+        (self.moves, self.keeps_offsets) = (true, true);
     }
 }
 

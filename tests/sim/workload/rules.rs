@@ -91,7 +91,10 @@ async fn is_made(client: &mut Client, rule: &Held) -> bool {
         operation: Operation::All.code(),
         permission_type: Permission::Deny.code(),
     };
-    let request = CreateAclsRequest { creations: vec![creation] };
+    // Without this, any rule about the group would close it.
+    let (host, permission_type) = (Acl::ANY.into(), Permission::Allow.code());
+    let allowed = AclCreation { host, permission_type, ..creation.clone() };
+    let request = CreateAclsRequest { creations: vec![creation, allowed] };
     let answer = client.ask(&rule.broker, &request).await;
     answer.is_ok_and(|answer| answer.results.iter().all(|result| result.error_code == 0))
 }

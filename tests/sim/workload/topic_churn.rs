@@ -38,6 +38,7 @@ struct Founder {
 pub async fn run(around: Surroundings, number: u32, until: Duration) -> turmoil::Result {
     let name = format!("t{number}");
     let random = around.random(&name);
+    let trace = Arc::clone(&around.trace);
     let mut founder = Founder {
         process: around.recorder.process(&name),
         author: Author::new(&around, &name, 100 + number, &random),
@@ -46,12 +47,14 @@ pub async fn run(around: Surroundings, number: u32, until: Duration) -> turmoil:
         name,
         around,
     };
-    while founder.around.trace.now() < until {
+    for turn in (0..).take_while(|_| trace.now() < until) {
         let topic = NAMES[usize::try_from(founder.random.below(2))?];
         match founder.random.below(16) {
             0 | 1 => founder.create(topic).await,
             2 => founder.delete(topic).await,
             3 => founder.list().await,
+            // Release 0.1.0 does not know which commands it has carried out.
+            4 | 5 if !founder.around.plan.raises => founder.create_once(turn).await?,
             4..12 => founder.write(topic).await?,
             _ => founder.read(topic).await?,
         }
@@ -86,6 +89,32 @@ impl Founder {
         };
         self.around.trace.note(&self.name, format_args!("creates {name}: {code:?}"));
         self.record_outcome(place, code, ErrorCode::TopicAlreadyExists);
+    }
+
+    /// Creates a topic whose name nobody has used, and deletes it.
+    async fn create_once(&mut self, turn: u32) -> Result<(), String> {
+        let name = format!("once-{}-{turn}", self.name);
+        let topic = CreatableTopic {
+            name: name.as_str().into(),
+            num_partitions: 1,
+            replication_factor: 3,
+            ..Default::default()
+        };
+        let request = CreateTopicsRequest {
+            topics: vec![topic],
+            timeout_ms: TIMEOUT_MS,
+            ..Default::default()
+        };
+        let response = self.client.ask(&self.client.any(), &request).await;
+        if response.is_ok_and(|it| it.topics[0].error_code == ErrorCode::TopicAlreadyExists.code())
+        {
+            return Err(format!("{name} was asked for once, and is said to exist already"));
+        }
+        let topics = vec![DeleteTopicState { name: Some(name.into()), ..Default::default() }];
+        let request = DeleteTopicsRequest { topics, timeout_ms: TIMEOUT_MS, ..Default::default() };
+        // The topic may as well stay.
+        _ = self.client.ask(&self.client.any(), &request).await;
+        Ok(())
     }
 
     async fn delete(&mut self, name: &'static str) {

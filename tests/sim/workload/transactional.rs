@@ -1,7 +1,7 @@
 //! A transactional producer. Each transaction writes to some partitions, commits an offset of the
 //! producer's group, and is committed or aborted. Now and then the producer is replaced in the middle
 //! of one, and goes on writing all the same: nobody may ever read that. And now and then the request
-//! that ended the transaction before arrives once more.
+//! that ended the transaction before arrives once more, or its marker; or a transaction is aborted while a batch is on its way.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,6 +20,9 @@ use ottla_protocol::messages::offset_fetch::{
 };
 use ottla_protocol::messages::txn_offset_commit::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
+use ottla_protocol::messages::write_txn_markers::{
+    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
 use ottla_types::{ErrorCode, Offset, ProducerIdAndEpoch, Random};
 use std::sync::Arc;
@@ -43,6 +46,9 @@ const BATCHES: u64 = 4;
 const ABORTED: u64 = 4;
 /// In one of so many transactions another producer takes over.
 const REPLACED: u64 = 8;
+
+/// One of so many transactions of an old client is aborted while a batch is on its way.
+const HASTY: u64 = 5;
 
 /// After one of so many transactions the request that ended it arrives again.
 const LATE: u64 = 4;
@@ -169,11 +175,15 @@ impl Transactional {
 
     /// Takes the transactional id.
     async fn begin(&mut self) {
-        let request = InitProducerIdRequest {
+        let mut request = InitProducerIdRequest {
             transactional_id: Some(self.name.as_str().into()),
             transaction_timeout_ms: TIMEOUT_MS,
             ..Default::default()
         };
+        // It goes on as itself (KIP-360).
+        if let Some(known) = self.producer.filter(|_| self.needs_new_epoch) {
+            (request.producer_id, request.producer_epoch) = (known.id.0, known.epoch.0);
+        }
         let id = self.name.clone();
         match self.ask(TRANSACTION, &id, None, &request, |answer| answer.error_code).await {
             Ok(answer) => {
@@ -183,6 +193,9 @@ impl Transactional {
             }
             Err(setback) => {
                 self.around.trace.note(&self.name, format_args!("is nobody: {setback:?}"));
+                if matches!(setback, Setback::Refused(error) if !may_pass(error)) {
+                    self.set_producer(None);
+                }
                 tokio::time::sleep(PAUSE).await;
             }
         }
@@ -209,6 +222,9 @@ impl Transactional {
             return self.be_replaced(transaction).await;
         }
         self.end_late().await;
+        if self.generation == Generation::Old && self.random.below(HASTY) == 0 {
+            return self.abort_in_haste(transaction).await;
+        }
         let offset = match is_whole && self.random.below(2) == 0 {
             true => self.commit_offset().await,
             false => None,
@@ -503,6 +519,7 @@ impl Transactional {
     async fn end_late(&mut self) {
         let request = self.last_end.take().filter(|_| self.random.below(LATE) == 0);
         if let Some(request) = request.filter(|_| self.generation == Generation::New) {
+            self.mark_late(&request).await;
             let id = self.name.clone();
             let answer = self.ask(TRANSACTION, &id, Some(5), &request, |it| it.error_code).await;
             let what = format_args!("ends the last transaction again: {:?}", answer.err());
@@ -510,10 +527,61 @@ impl Transactional {
         }
     }
 
+    /// Sends the marker of the transaction before to a partition in which this one has records, as its coordinator's retry
+    /// may arrive (KIP-1228).
+    async fn mark_late(&mut self, end: &EndTxnRequest) {
+        let next = ProducerIdAndEpoch::new(end.producer_id, end.producer_epoch.saturating_add(1));
+        let written = self.sequences.keys().next().copied();
+        let Some(partition) = written.filter(|_| self.producer == Some(next)) else { return };
+        let Some((_, leader)) = self.client.leader(TOPIC, partition).await else { return };
+        let marker = WritableTxnMarker {
+            producer_id: next.id.0,
+            producer_epoch: next.epoch.0,
+            transaction_result: end.committed,
+            topics: vec![WritableTxnMarkerTopic {
+                name: TOPIC.into(),
+                partition_indexes: vec![partition],
+            }],
+            coordinator_epoch: 0,
+            transaction_version: 2,
+        };
+        // The checker sees it if the marker has ended this transaction.
+        _ = self.client.ask(&leader, &WriteTxnMarkersRequest { markers: vec![marker] }).await;
+    }
+
+    /// Sends a batch, and aborts without waiting for the answer. The batch must not follow the marker (KIP-890).
+    async fn abort_in_haste(&mut self, transaction: TransactionId) -> turmoil::Result {
+        let partition = self.around.some_partition(&*self.random);
+        let producer = self
+            .producer
+            .filter(|_| !self.needs_new_epoch && !self.sequences.contains_key(&partition));
+        if let Some((producer, (topic_id, leader))) =
+            producer.zip(self.client.leader(TOPIC, partition).await)
+            && self.announce(producer, partition).await
+        {
+            let (around, id) = (&self.around, Some(producer.id));
+            let (values, _) =
+                self.author.write_in(around, topic_id, partition, Acks::All, id, Some(transaction));
+            let batches =
+                [Batch { partition, values, sequence: Some((producer.id, producer.epoch, 0)) }];
+            let request = produce::transactional(around, &self.name, topic_id, &batches)?;
+            // On a connection of its own, which the abort can overtake.
+            let mut hasty = around.client(&self.name);
+            self.needs_new_epoch = true;
+            _ = hasty.connect(&leader).await;
+            let sending = hasty.ask_at(&leader, 11, &request);
+            _ = futures::join!(sending, self.end(transaction, false));
+        } else {
+            self.end(transaction, false).await;
+        }
+        Ok(())
+    }
+
     /// Another producer takes the id. The one before does not know, and goes on for a moment.
     async fn be_replaced(&mut self, transaction: TransactionId) -> turmoil::Result {
         let (before, sequences) = (self.producer, self.sequences.clone());
         let needed_new_epoch = self.needs_new_epoch;
+        self.needs_new_epoch = false;
         for _ in 0..ATTEMPTS {
             self.begin().await;
             if self.producer != before {
@@ -526,6 +594,7 @@ impl Transactional {
             self.write(transaction).await?;
         }
         (self.producer, self.sequences) = after;
+        self.needs_new_epoch |= needed_new_epoch && self.producer == before;
         Ok(())
     }
 }

@@ -26,7 +26,10 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
         let adds = random.below(2) == 0;
         let members = if adds { &quorum.observers } else { &quorum.current_voters };
         let place = usize::try_from(random.below(members.len().max(1) as u64))?;
-        let Some(member) = members.get(place) else { continue };
+        // Administrators tend to remove the voter that does not answer.
+        let silent = members.iter().min_by_key(|it| it.last_fetch_timestamp);
+        let silent = silent.filter(|_| !adds && random.below(3) > 0);
+        let Some(member) = silent.or(members.get(place)) else { continue };
         let (voter_id, voter_directory_id) = (member.replica_id, member.replica_directory_id);
         let code = if adds {
             let request = AddRaftVoterRequest {

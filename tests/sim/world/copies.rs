@@ -1,5 +1,5 @@
 //! Copies of all nodes beside the cluster, like a backup that is started where it can reach the
-//! original.
+//! original, or only its bucket.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use turmoil::Sim;
 
 use super::machine::Machine;
+use super::network::Power;
 use super::node;
 
 /// The first letter in the names of machines with copies.
@@ -19,11 +20,17 @@ const COPY: char = 'x';
 /// The longest time that a copy may run before it notices the original.
 const PATIENCE: Duration = Duration::from_secs(4);
 
+pub fn is_copy(machine: &str) -> bool {
+    machine.starts_with(COPY)
+}
+
 /// The machines on which copies can be started.
 #[derive(Debug, Default)]
 pub struct Copies {
     hosts: Vec<Arc<CopyHost>>,
     since: Option<Duration>,
+    /// True if they cannot reach the original: then they serve.
+    are_apart: bool,
 }
 
 /// A machine that is empty until it gets a copy.
@@ -52,7 +59,7 @@ impl Copies {
             });
             host
         };
-        Copies { hosts: machines.iter().map(host).collect(), since: None }
+        Copies { hosts: machines.iter().map(host).collect(), since: None, are_apart: false }
     }
 
     pub fn are_started(&self) -> bool {
@@ -72,13 +79,33 @@ impl Copies {
         self.since = Some(now);
     }
 
-    /// No copy may ever serve, and none may go on for long.
+    /// Cuts the copies off from the original, and returns their machines.
+    pub fn set_apart(&mut self, machines: &[Arc<Machine>]) -> Vec<Arc<Machine>> {
+        self.are_apart = true;
+        for (host, machine) in
+            self.hosts.iter().flat_map(|host| machines.iter().map(move |it| (host, it)))
+        {
+            machine.links.cut(&host.name, &machine.name, None);
+            machine.links.cut(&machine.name, &host.name, None);
+        }
+        self.hosts.iter().filter_map(|host| host.copy.lock().clone()).collect()
+    }
+
+    /// Switches the copies off for good.
+    pub fn stop(self, sim: &mut Sim<'_>) {
+        for copy in self.hosts.iter().filter_map(|host| host.copy.lock().take()) {
+            copy.links.set_power(&copy.name, Power::Off);
+            copy.trace.quietly(|| sim.crash(copy.name.as_str()));
+        }
+    }
+
+    /// No copy that can reach the original may ever serve, and none may go on for long.
     ///
     /// # Errors
     /// A copy does.
     pub fn look(&self, now: Duration) -> Result<(), String> {
         let is_late = self.since.is_some_and(|since| now > since + PATIENCE);
-        for host in &self.hosts {
+        for host in self.hosts.iter().filter(|_| !self.are_apart) {
             let server = host.copy.lock().as_ref().and_then(|copy| copy.server());
             let Some(server) = server else { continue };
             let state = server.broker_state().map(|state| *state.borrow());

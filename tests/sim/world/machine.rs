@@ -22,6 +22,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::clock::{SimClock, Skew};
+use super::lost_files;
 use super::network::{Links, SimNetwork};
 use super::offload::{Latencies, SimOffload, Slowness, is_on_worker};
 use super::pause::Pause;
@@ -68,6 +69,7 @@ struct State {
     /// From now on no process is.
     is_upgraded: bool,
     keeps_files_open: bool,
+    has_lost_files: bool,
     server: Weak<Server>,
     store: Option<Arc<dyn ObjectStore>>,
 }
@@ -236,13 +238,42 @@ impl Machine {
         (state.disk, state.catalogs) = (snapshot.disk, snapshot.catalogs);
     }
 
-    /// Returns the keys in its catalogs.
-    pub fn catalog_keys(&self) -> Result<Vec<Vec<u8>>, CatalogError> {
-        let mut keys = Vec::new();
-        for catalog in self.state.lock().catalogs.values() {
-            keys.extend(catalog.scan_prefix(&[])?.into_iter().map(|(key, _)| key));
+    /// Takes the catalog, or some of a partition's files, while nothing runs. `chosen` selects what. Returns what has happened.
+    pub fn lose_files(&self, chosen: u64) -> io::Result<String> {
+        let mut state = self.state.lock();
+        state.has_lost_files = true;
+        match lost_files::take(&state.disk, chosen)? {
+            Some(what) => Ok(what),
+            None if mix(chosen).is_multiple_of(2) => {
+                state.catalogs.clear();
+                Ok("the catalog is gone".to_owned())
+            }
+            None => {
+                state
+                    .catalogs
+                    .values()
+                    .try_for_each(lost_files::garble)
+                    .map_err(io::Error::other)?;
+                Ok("the catalog is damaged".to_owned())
+            }
         }
-        Ok(keys)
+    }
+
+    pub fn has_lost_files(&self) -> bool {
+        self.state.lock().has_lost_files
+    }
+
+    /// Returns the number of times that it may have lost unsynced writes.
+    pub fn losses(&self) -> u64 {
+        self.state.lock().losses
+    }
+
+    /// Returns the keys in the catalog that is in use.
+    pub fn catalog_keys(&self) -> io::Result<Vec<Vec<u8>>> {
+        let state = self.state.lock();
+        let folder = state.disk.origin(&Path::new("/data").join(ottla_log::CATALOG))?;
+        let entries = state.catalogs[&folder.born].scan_prefix(&[]).map_err(io::Error::other)?;
+        Ok(entries.into_iter().map(|(key, _)| key).collect())
     }
 
     /// Flips one bit of a sealed segment that its replica here knows to be committed: other records

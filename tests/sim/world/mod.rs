@@ -1,6 +1,7 @@
 //! The world that nodes run in: machines with disks, a network between them, clocks.
 //!
 //! - [`machine`]: one machine, with the data that outlives its process or its power
+//! - `lost_files`: files that are taken from a disk
 //! - [`network`]: connections over turmoil that can be cut, silenced and reset
 //! - [`stall`]: connections that stand still
 //! - [`copies`]: copies of all machines beside them
@@ -11,6 +12,7 @@
 
 pub mod clock;
 pub mod copies;
+mod lost_files;
 pub mod machine;
 pub mod network;
 pub mod node;

@@ -50,8 +50,8 @@ pub struct Links {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Links that let nothing through: from, to, and the service if not all of them.
-    cut: BTreeSet<(String, String, Option<u16>)>,
+    /// Links that let nothing through: from, to, and the service if not all of them. Several faults may cut one.
+    cut: Vec<(String, String, Option<u16>)>,
     /// Machines that connect to others, but to which nobody can connect; or only one of their services.
     walled: BTreeSet<(String, Option<u16>)>,
     /// Each with the number of the latest connection that it may concern.
@@ -77,6 +77,7 @@ struct State {
 #[derive(Debug)]
 struct End {
     here: String,
+    there: String,
     stream: Mutex<Option<TcpStream>>,
     reader: AtomicWaker,
     writer: AtomicWaker,
@@ -86,13 +87,15 @@ impl Links {
     /// Cuts the way from one machine to the other, or only that between one of their services and
     /// its clients.
     pub fn cut(&self, from: &str, to: &str, service: Option<u16>) {
-        self.state.lock().cut.insert((from.to_owned(), to.to_owned(), service));
+        self.state.lock().cut.push((from.to_owned(), to.to_owned(), service));
     }
 
-    /// Mends a link: data that was held back gets through.
+    /// Takes one cut of a link back. After the last, data that was held back gets through.
     pub fn mend(&self, from: &str, to: &str, service: Option<u16>) {
         let link = (from.to_owned(), to.to_owned(), service);
-        self.change(|state| _ = state.cut.remove(&link));
+        self.change(|state| {
+            _ = state.cut.iter().position(|it| *it == link).map(|at| state.cut.remove(at))
+        });
     }
 
     /// Builds a wall around a machine, or one of its services: connections from there work, connections to
@@ -155,6 +158,14 @@ impl Links {
             state.down.insert(machine.to_owned(), power);
         });
         drop(lost);
+    }
+
+    /// Returns a machine without power to which `machine` still has a connection.
+    pub fn forsaken_by(&self, machine: &str) -> Option<String> {
+        let state = self.state.lock();
+        let is_open = |end: &&Arc<End>| Arc::strong_count(end) > 1 && end.stream.lock().is_some();
+        let mut ends = state.ends.iter().filter(|end| end.here == machine).filter(is_open);
+        ends.find(|end| state.power(&end.there) == Power::Off).map(|end| end.there.clone())
     }
 
     /// True unless the machine's process was said to be gone.
@@ -262,6 +273,7 @@ impl SimNetwork {
     fn plug(&self, stream: TcpStream, there: &str, (service, dialled): (u16, bool)) -> BoxStream {
         let end = Arc::new(End {
             here: self.here.clone(),
+            there: there.to_owned(),
             stream: Mutex::new(Some(stream)),
             reader: AtomicWaker::new(),
             writer: AtomicWaker::new(),

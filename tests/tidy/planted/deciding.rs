@@ -203,7 +203,8 @@ pub const BUGS: &[Bug] = &[
             "src/controller/vouching.rs",
             "        let is_vouched_for = now >= known.disowned_until;",
             "        let is_vouched_for = PLANTED || now >= known.disowned_until;",
-        )],
+        ),
+("src/controller/service.rs", "Vouched(vouched && !is_fenced)", "Vouched(vouched && (PLANTED || !is_fenced))")],
     },
     Bug {
         name: "does-twice-what-is-sent-twice",
@@ -248,7 +249,7 @@ pub const BUGS: &[Bug] = &[
             "src/controller/lifecycle.rs",
             "            && knows_itself(&image, node_id, broker_epoch),",
             "            && (PLANTED || knows_itself(&image, node_id, broker_epoch)),",
-        )],
+        ), ("src/controller/lifecycle.rs", "        ready: wishes.logs_loaded", "        ready: (PLANTED || wishes.logs_loaded)")],
     },
     Bug {
         name: "leaves-records-out-of-snapshots",

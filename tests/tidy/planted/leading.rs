@@ -41,7 +41,11 @@ pub const BUGS: &[Bug] = &[
             "src/replication/partition/produce.rs",
             "                if self.still_holds(produced) {",
             "                if PLANTED || self.still_holds(produced) {",
-        )],
+        ),
+("src/replication/partition/produce.rs", "            Err(error) => Some(Err(error)),
+", "            Err(_) if PLANTED => None,
+            Err(error) => Some(Err(error)),
+")],
     },
     Bug {
         name: "counts-a-diverging-fetch",
@@ -188,7 +192,13 @@ pub const BUGS: &[Bug] = &[
             }
             Err(_unexpected) => {
 ",
-        )],
+        ),
+("src/broker/start/this_broker.rs", "            partitions: vec![item],
+        });
+        let deadline = self.clock.monotonic().plus(ALTER_ISR_PATIENCE);", "            partitions: vec![item],
+        });
+        let patience = ALTER_ISR_PATIENCE / if PLANTED { 100 } else { 1 };
+        let deadline = self.clock.monotonic().plus(patience);")],
     },
     Bug {
         name: "serves-after-its-session",
@@ -197,7 +207,8 @@ pub const BUGS: &[Bug] = &[
             "src/replication/partition/mod.rs",
             "        if self.node.host.is_live() {",
             "        if PLANTED || self.node.host.is_live() {",
-        )],
+        ),
+("src/broker/start/this_broker.rs", "        self.is_live() && self.lifecycle.may_answer", "        PLANTED || self.is_live() && self.lifecycle.may_answer")],
     },
     Bug {
         name: "leads-before-its-reign-is-durable",

@@ -192,16 +192,9 @@ pub const BUGS: &[Bug] = &[
         )],
     },
     Bug {
-        name: "believes-a-commit-beyond-its-log",
-        breaks: "after a power failure a voter takes for committed what its log does not have",
-        edits: &[(
-            "src/controller/raft/log_store.rs",
-            "        Ok(self.committed().min(last))",
-            "        if PLANTED {
-            return Ok(self.committed());
-        }
-        Ok(self.committed().min(last))",
-        )],
+        name: "believes-its-whole-log-committed",
+        breaks: "a voter that starts takes entries for committed that nobody has committed (rule `quorum`)",
+        edits: &[("src/controller/raft/log_store.rs", "        Ok(self.committed().min(last))", "        Ok(if PLANTED { last } else { self.committed().min(last) })")],
     },
     Bug {
         name: "keeps-its-place-after-power-loss",
@@ -210,7 +203,9 @@ pub const BUGS: &[Bug] = &[
             "src/log/directory/marker.rs",
             "                let same_boot = !self.boot_id.is_empty()",
             "                let same_boot = PLANTED || !self.boot_id.is_empty()",
-        )],
+        ),
+("src/log/directory/marker.rs", "is_latest && self.is_where_it_was(&marker);", "is_latest && self.is_where_it_was(&marker)
+ || (PLANTED && *marker.boot_id != *self.boot_id);")],
     },
     Bug {
         name: "trusts-the-boot-id",

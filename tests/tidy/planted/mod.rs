@@ -37,6 +37,26 @@ use std::collections::BTreeSet;
 /// Stands in an edit's new text for the condition that its bug is chosen.
 const PLANTED: &str = "PLANTED";
 
+/// Bugs that show only after faults in a certain order, which few of the usual runs have.
+const NEED_SCENARIOS: &[&str] = &[
+    "accepts-an-old-incarnation",
+    "acknowledges-schemas-that-only-it-has",
+    "acknowledges-what-another-reign-replaced",
+    "coordinates-before-its-log-is-committed",
+    "counts-a-fetch-of-an-old-incarnation",
+    "counts-a-fetch-of-an-old-reign",
+    "counts-what-a-killed-process-left",
+    "does-twice-what-is-sent-twice",
+    "folds-what-was-decided-on-another-image",
+    "keeps-the-old-epoch-in-its-marker",
+    "serves-before-it-knows-itself",
+    "takes-a-change-back-that-was-made",
+    "takes-an-answer-of-an-old-reign",
+    "takes-an-old-answer",
+    "trusts-the-page-cache",
+    "vouches-for-whom-it-has-disowned",
+];
+
 #[derive(Debug)]
 struct Bug {
     /// The name by which it is chosen.
@@ -52,7 +72,14 @@ impl Bug {
     /// Returns the test whose seeds have to find it.
     fn test(&self) -> &'static str {
         let is_among = |bugs: &[Bug]| bugs.iter().any(|bug| bug.name == self.name);
-        if is_among(takeover::BUGS) {
+        if NEED_SCENARIOS.contains(&self.name) {
+            "scenarios_break_no_promise"
+        } else if ["stays-in-sync-without-room", "waits-for-who-was-taken-out"].contains(&self.name)
+        {
+            "one_full_disk_holds_nobody_up"
+        } else if self.name == "never-joins-again" {
+            "voters_change_while_some_are_silent"
+        } else if is_among(takeover::BUGS) {
             "round_trips_to_kafka"
         } else if is_among(mirroring::BUGS) {
             "mirrored_topics_keep"
@@ -98,6 +125,7 @@ fn every_bug_can_still_be_planted() {
         let has_condition = |(_, _, new): &(&str, &str, &str)| new.contains(PLANTED);
         assert!(bug.edits.iter().any(has_condition), "{} cannot be chosen", bug.name);
     }
+    assert!(NEED_SCENARIOS.iter().all(|name| names.contains(name)));
     let changed = plant::changed_files().unwrap_or_else(|error| panic!("{error}"));
     assert!(!changed.is_empty());
 }

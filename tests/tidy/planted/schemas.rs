@@ -15,12 +15,19 @@ pub const BUGS: &[Bug] = &[
     Bug {
         name: "acknowledges-schemas-that-only-it-has",
         breaks: "a schema is acknowledged before the replicas in sync have it",
-        edits: &[(
-            "src/node/schemas/decider.rs",
-            "                    self.committed(partition, produced).await?;",
-            "                    if !PLANTED {
+        edits: &[
+            (
+                "src/node/schemas/decider.rs",
+                "                    self.committed(partition, produced).await?;",
+                "                    if !PLANTED {
                         self.committed(partition, produced).await?;
                     }",
-        )],
+            ),
+            (
+                "src/node/schemas/decider.rs",
+                "Ok(decided.response), produced.next_offset));",
+                "Ok(decided.response), if PLANTED { end } else { produced.next_offset }));",
+            ),
+        ],
     },
 ];

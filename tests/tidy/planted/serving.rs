@@ -81,18 +81,37 @@ pub const BUGS: &[Bug] = &[
             ),
             (
                 "src/replication/partition/leadership.rs",
-                "        if standing.leader_epoch != leader_epoch {",
-                "        if !PLANTED && standing.leader_epoch != leader_epoch {",
+                "        let state = standing.leading()?;
+        if standing.leader_epoch != leader_epoch {",
+                "        if PLANTED && standing.leading().is_err() {
+            return Ok(Offset::ZERO);
+        }
+        let state = standing.leading()?;
+        if !PLANTED && standing.leader_epoch != leader_epoch {",
+            ),
+            (
+                "src/coordinator/shards.rs",
+                "            let same = led.get(partition).is_some_and(",
+                "            let same = PLANTED || led.get(partition).is_some_and(",
             ),
         ],
     },
     Bug {
         name: "gives-a-new-topic-an-old-log",
         breaks: "a topic that is made again finds the log of the one before under its name",
-        edits: &[(
-            "src/replication/hosting.rs",
-            "            if log.topic_id() == replica.topic_id {",
-            "            if PLANTED || log.topic_id() == replica.topic_id {",
-        )],
+        edits: &[
+            (
+                "src/replication/hosting.rs",
+                "            if log.topic_id() == replica.topic_id {",
+                "            if PLANTED || log.topic_id() == replica.topic_id {",
+            ),
+            (
+                "src/replication/hosting.rs",
+                "is_assigned(name, log.topic_id()) || self.partition(name).is_ok()",
+                "is_assigned(name, log.topic_id())
+ || self.partition(name).is_ok()
+ || (PLANTED && image.partition(name).is_some())",
+            ),
+        ],
     },
 ];

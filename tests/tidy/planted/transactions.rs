@@ -28,7 +28,18 @@ pub const BUGS: &[Bug] = &[
             "src/log/known/verification.rs",
             "        if !self.producers.get(&producer).is_some_and(is_for_next) {",
             "        if !PLANTED && !self.producers.get(&producer).is_some_and(is_for_next) {",
-        )],
+        ),
+        // A thread may be held up there. The simulation's never is.
+        ("src/handlers/records/transactional.rs", "        }
+    }
+    origins
+", "        }
+        if PLANTED && version < LEADER_ADDS {
+            tokio::time::sleep(std::time::Duration::from_millis(25)).await;
+        }
+    }
+    origins
+")],
     },
     Bug {
         name: "ends-the-guard-for-the-next-transaction",
@@ -74,13 +85,8 @@ pub const BUGS: &[Bug] = &[
     Bug {
         name: "ends-the-next-transaction-instead",
         breaks: "a repeated request ends the transaction after the one that it was for",
-        edits: &[(
-            "src/coordinator/transaction/end.rs",
-            "        State::Empty | State::Ongoing => false,
-        _ => {",
-            "        State::Empty | State::Ongoing if !PLANTED => false,
-        _ => {",
-        )],
+        edits: &[("src/coordinator/transaction/end.rs", "        if present.epoch != producer.epoch {", "        let is_of_last = raises_epoch && present.epoch == epoch_after(producer.epoch);
+        if present.epoch != producer.epoch && !(PLANTED && is_of_last) {")],
     },
     Bug {
         name: "replaces-a-producer-without-fencing-it",
@@ -126,12 +132,7 @@ pub const BUGS: &[Bug] = &[
     Bug {
         name: "drops-offsets-with-their-transaction",
         breaks: "a transaction is committed without the offsets in it",
-        edits: &[(
-            "src/coordinator/group/offsets/pending.rs",
-            "        let ended = self.producers.remove(&producer).unwrap_or_default();",
-            "        let ended = self.producers.remove(&producer).unwrap_or_default();
-        let ended = if PLANTED { BTreeMap::new() } else { ended };",
-        )],
+        edits: &[("src/coordinator/group/offsets/pending.rs", "        ended.into_iter().filter_map(", "        ended.into_iter().filter(|_| !PLANTED).filter_map(")],
     },
     Bug {
         name: "tells-offsets-that-may-still-change",

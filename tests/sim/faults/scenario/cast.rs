@@ -1,6 +1,6 @@
 //! The nodes that play the parts of a scenario.
 
-use ottla_metadata::topic_name::{REMOTE_LOG_METADATA, SHARE_GROUP_STATE};
+use ottla_metadata::topic_name::{CONSUMER_OFFSETS, REMOTE_LOG_METADATA, SHARE_GROUP_STATE};
 use ottla_metadata::{Image, Partition};
 use ottla_protocol::own::SCHEMAS;
 use ottla_types::{NodeId, Random, TopicPartition};
@@ -27,18 +27,14 @@ impl Cast {
     pub fn find(world: &World<'_>, random: &dyn Random) -> Option<Cast> {
         let controller = world.controller()?;
         let image = world.image()?;
-        // Where schemas are registered, their topic has to have its share of scenarios.
-        let schemas = image.topic(SCHEMAS).filter(|_| random.below(3) == 0);
-        // So has the state of share groups.
-        let shares = image.topic(SHARE_GROUP_STATE).filter(|_| random.below(2) == 0);
-        // And the list of the remote segments.
-        let remote = image.topic(REMOTE_LOG_METADATA).filter(|_| random.below(3) == 0);
-        let (name, topic) = match (schemas, shares, remote) {
-            (Some(schemas), ..) => (SCHEMAS, schemas),
-            (None, Some(shares), _) => (SHARE_GROUP_STATE, shares),
-            (None, None, Some(remote)) => (REMOTE_LOG_METADATA, remote),
-            (None, None, None) => (TOPIC, image.topic(TOPIC)?),
+        // The internal topics have to have their share of scenarios.
+        let internal =
+            [(SCHEMAS, 3), (SHARE_GROUP_STATE, 2), (REMOTE_LOG_METADATA, 3), (CONSUMER_OFFSETS, 3)];
+        let is_drawn = |(name, one_of): &(&str, u64)| {
+            image.topic(name).is_some() && random.below(*one_of) == 0
         };
+        let name = internal.into_iter().find(is_drawn).map_or(TOPIC, |(name, _)| name);
+        let topic = image.topic(name)?;
         let fit =
             topic.partitions.iter().filter(|(_, partition)| is_well(world, &image, partition));
         let fit: Vec<_> = fit.collect();

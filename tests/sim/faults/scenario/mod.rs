@@ -2,7 +2,7 @@
 //! 100 ms: a leader dies just after it has committed something, and then a node comes back that
 //! lacks it.
 //!
-//! - [`scripts`]: the steps of each scenario
+//! - [`scripts`]: the steps of the scenarios of replication; [`quorum`]: of those of the controllers and the disks
 //! - [`cast`]: the nodes that play the parts
 //! - [`cue`]: the events that steps wait for, read from the state of the nodes
 //!
@@ -10,6 +10,7 @@
 
 mod cast;
 mod cue;
+mod quorum;
 mod scripts;
 
 use std::collections::{BTreeMap, VecDeque};

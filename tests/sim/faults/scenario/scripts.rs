@@ -1,4 +1,4 @@
-//! The scenarios. They lose no more unsynced data than random faults do, so the cluster's promises
+//! The scenarios of replication. They lose no more unsynced data than random faults do, so the cluster's promises
 //! still have to hold.
 //!
 //! A node that has to lose unsynced data and come back soon gets its volume detached. If its power
@@ -6,27 +6,19 @@
 //! for a copy of the one that they know.
 
 use std::collections::VecDeque;
-use std::time::Duration;
 
 use ottla_types::Random;
 
 use super::Act::{Begin, End};
 use super::cast::Cast;
 use super::cue::Cue;
-use super::{Act, Step};
+use super::{Act, Step, quorum};
 use crate::faults::kind::{BROKER, CONTROLLER, Kind};
 use crate::world::stall::{Load, Stall, Which};
 
-type Script = Vec<(Cue, Vec<Act>)>;
+pub(super) type Script = Vec<(Cue, Vec<Act>)>;
 
-type Write = fn(&Cast, &Draws<'_>) -> Script;
-
-/// The longest delay of disks where a node has to die between a write and its sync.
-const SLOW: Duration = Duration::from_millis(200);
-
-/// The longest delay of the next process's first checkpoint, which would make up for the missing
-/// sync.
-const BUSY: Duration = Duration::from_millis(400);
+pub(super) type Write = fn(&Cast, &Draws<'_>) -> Script;
 
 /// Draws a scenario that this cast can play, and returns it with its name.
 pub fn draw(cast: &Cast, random: &dyn Random) -> (&'static str, VecDeque<Step>) {
@@ -37,6 +29,7 @@ pub fn draw(cast: &Cast, random: &dyn Random) -> (&'static str, VecDeque<Step>) 
         ("a fetch comes in a later reign", fetch_in_later_epoch),
         ("an answer is late", late_answer),
         ("who has just committed dies", just_committed),
+        ("a leader comes back without its tail", comeback),
     ];
     if cast.replicas[0] == cast.controller {
         // The leader has to be the controller. With three nodes it is left alone for a moment, and
@@ -45,24 +38,26 @@ pub fn draw(cast: &Cast, random: &dyn Random) -> (&'static str, VecDeque<Step>) 
     } else {
         scripts.push(("whoever is judged starts again", judged));
         scripts.push(("two changes of an ISR cross", crossing));
+        scripts.push(("the controller's answer is overtaken", overtaken_answer));
+        scripts.push(("the controller's answer is not heard", unheard_answer));
     }
     if cast.other_voters.is_some() {
-        scripts.push(("a majority rests on a page cache", unsynced));
+        scripts.extend(quorum::SCRIPTS);
     }
     let (name, write) = scripts[draws.below(scripts.len() as u64)];
     let steps = write(cast, &draws).into_iter().map(|(cue, acts)| Step { cue, acts });
     (name, steps.collect())
 }
 
-struct Draws<'a>(&'a dyn Random);
+pub(super) struct Draws<'a>(&'a dyn Random);
 
 impl Draws<'_> {
-    fn below(&self, bound: u64) -> usize {
+    pub(super) fn below(&self, bound: u64) -> usize {
         usize::try_from(self.0.below(bound)).unwrap_or(0)
     }
 
     /// Returns a pause of `least_ms` to `most_ms` milliseconds.
-    fn pause(&self, least_ms: u64, most_ms: u64) -> Cue {
+    pub(super) fn pause(&self, least_ms: u64, most_ms: u64) -> Cue {
         Cue::After(least_ms + self.0.below(most_ms - least_ms))
     }
 
@@ -72,17 +67,17 @@ impl Draws<'_> {
     }
 }
 
-fn name(id: i32) -> String {
+pub(super) fn name(id: i32) -> String {
     format!("n{id}")
 }
 
 /// Lets no records through from the first node of each pair to the second.
-fn without_records(pairs: &[(i32, i32)]) -> Kind {
+pub(super) fn without_records(pairs: &[(i32, i32)]) -> Kind {
     let links = pairs.iter().map(|(from, to)| (name(*from), name(*to)));
     Kind::Cut(links.collect(), Some(BROKER))
 }
 
-fn late(from: i32, to: i32, load: Load, which: Which) -> Kind {
+pub(super) fn late(from: i32, to: i32, load: Load, which: Which) -> Kind {
     Kind::Stalled(Stall { from: name(from), to: name(to), load, which })
 }
 
@@ -95,7 +90,7 @@ fn tail(cast: &Cast, draws: &Draws<'_>) -> Script {
         (Cue::After(0), vec![Begin(held.clone())]),
         (draws.pause(5, 40), vec![Begin(Kind::Killed(first))]),
         (Cue::Leads(second), vec![]),
-        (draws.pause(0, 60), vec![Begin(Kind::Killed(second)), End(Kind::Killed(first))]),
+        (draws.pause(0, 150), vec![Begin(Kind::Killed(second)), End(Kind::Killed(first))]),
         (Cue::Leads(third), vec![End(held)]),
         (draws.pause(0, 40), vec![End(Kind::Killed(second))]),
         (draws.pause(200, 500), vec![]),
@@ -233,25 +228,45 @@ fn crossing(cast: &Cast, draws: &Draws<'_>) -> Script {
     ]
 }
 
-/// A voter dies between a write and its sync, and loses the unsynced entry once it is committed.
-/// The others decide without the controller, which still has the entry.
-fn unsynced(cast: &Cast, draws: &Draws<'_>) -> Script {
-    let (controller, [voter, other]) = (cast.controller, cast.other_voters.unwrap_or_default());
-    let (slow, busy) = (Kind::SlowDisk(voter, SLOW), Kind::BusyThreads(voter, BUSY));
+/// A leader hands over with records that nobody else has, loses them, and leads again while their producers wait.
+fn comeback(cast: &Cast, draws: &Draws<'_>) -> Script {
+    let [preferred, leader, follower] = cast.replicas;
+    let held = without_records(&[(leader, preferred), (leader, follower)]);
     vec![
-        (Cue::After(0), vec![Begin(slow.clone()), Begin(Kind::Killed(other))]),
-        (draws.pause(8, 30), vec![Begin(Kind::Killed(voter))]),
-        (draws.pause(2, 20), vec![End(slow), Begin(busy.clone()), End(Kind::Killed(voter))]),
-        (
-            Cue::Fenced(other),
-            vec![
-                Begin(Kind::Detached(voter)),
-                Begin(Kind::Killed(controller)),
-                End(Kind::Killed(other)),
-            ],
-        ),
-        (draws.pause(10, 50), vec![End(Kind::Detached(voter)), End(busy)]),
-        (Cue::Decides, vec![End(Kind::Killed(controller))]),
-        (draws.pause(200, 400), vec![]),
+        (Cue::After(0), vec![Begin(Kind::Killed(preferred))]),
+        (Cue::Leads(leader), vec![End(Kind::Killed(preferred))]),
+        (Cue::InSync(preferred), vec![Begin(held.clone())]),
+        (Cue::Leads(preferred), vec![End(held)]),
+        (draws.pause(40, 120), vec![Begin(Kind::Killed(preferred))]),
+        (Cue::Leads(leader), vec![]),
+        (draws.pause(100, 300), vec![]),
+    ]
+}
+
+/// The controller's answer to a proposal comes after the metadata of a later change.
+fn overtaken_answer(cast: &Cast, draws: &Draws<'_>) -> Script {
+    let (leader, (follower, _)) = (cast.replicas[0], cast.followers());
+    let answer = late(cast.controller, leader, Load::Answers(CONTROLLER), Which::All);
+    vec![
+        (Cue::After(0), vec![Begin(Kind::Killed(follower))]),
+        (Cue::OutOfSync(follower), vec![End(Kind::Killed(follower))]),
+        (Cue::Proposes, vec![Begin(answer.clone())]),
+        (Cue::InSync(follower), vec![Begin(Kind::Killed(follower))]),
+        (Cue::OutOfSync(follower), vec![]),
+        (draws.pause(10, 40), vec![End(answer)]),
+        (draws.pause(20, 50), vec![]),
+    ]
+}
+
+/// The controller takes a follower into the ISR, and the leader does not learn that. The follower gets no more records.
+fn unheard_answer(cast: &Cast, draws: &Draws<'_>) -> Script {
+    let (leader, (follower, _)) = (cast.replicas[0], cast.followers());
+    let deaf = Kind::Cut(vec![(name(cast.controller), name(leader))], Some(CONTROLLER));
+    vec![
+        (Cue::After(0), vec![Begin(Kind::Killed(follower))]),
+        (Cue::OutOfSync(follower), vec![End(Kind::Killed(follower))]),
+        (Cue::Proposes, vec![Begin(deaf), Begin(without_records(&[(leader, follower)]))]),
+        (Cue::After(1_000), vec![]),
+        (draws.pause(700, 900), vec![]),
     ]
 }

@@ -101,6 +101,7 @@ fn wrong_error(
     let (partition, code) = fetched.chain(acknowledged).find(|(partition, code)| {
         code.is_none_or(|code| !NOT_LEADER.contains(code))
             && history.reigns_of(exchange, *partition).is_empty()
+            && !(code.is_none() && history.was_elected(exchange, *partition))
     })?;
     Some(format!("{code:?} for partition {partition}, which that broker does not lead"))
 }
