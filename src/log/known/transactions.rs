@@ -147,6 +147,11 @@ impl Transactions {
         }
     }
 
+    /// Adds aborted transactions, in the place of any with the same markers.
+    pub(crate) fn replace_aborted(&mut self, known: impl IntoIterator<Item = AbortedTransaction>) {
+        self.aborted.extend(known.into_iter().map(|aborted| (aborted.last_offset, aborted)));
+    }
+
     /// True if the marker at this offset aborted a transaction.
     pub fn is_aborted_at(&self, marker: Offset) -> bool {
         self.aborted.contains_key(&marker)

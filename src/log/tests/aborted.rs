@@ -82,3 +82,17 @@ fn aborted_transactions_that_a_disk_has_lost_leave_the_catalog_too() {
     all.retain(|(_, _, marker)| *marker < log.log_end_offset().0);
     assert_eq!(stored_count(&world), all.len());
 }
+
+#[test]
+fn truncation_keeps_the_aborted_transactions_that_damage_hides() {
+    let world = World::new();
+    let (_directory, log) = one_log(&world);
+    let mut all = write_transactions(&log, 1_200, 1);
+    // The first batch's last offset, which the batches after it then contradict.
+    let file =
+        world.disk.open(&log.path().join("00000000000000000000.log"), OpenMode::Write).unwrap();
+    file.write_at(&[std::io::IoSlice::new(&[0x7f])], 26).unwrap();
+    log.truncate_to_blocking(Offset(900)).unwrap();
+    all.retain(|(_, _, marker)| *marker < 900);
+    assert_lists(&log, &all, "truncated");
+}

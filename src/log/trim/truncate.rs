@@ -224,6 +224,9 @@ impl Log {
         self.add_earlier_producers(&mut writer.producers);
         transactions.replicated_to(self.high_watermark());
         let mut current = self.transactions.lock();
+        // Damage may have hidden some from this reading, or their true beginnings.
+        transactions
+            .replace_aborted(current.aborted().filter(|it| it.last_offset < log_end).copied());
         *current = transactions;
         self.publish_first_unstable(&current);
         Ok(())
