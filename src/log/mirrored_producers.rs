@@ -6,7 +6,6 @@ use std::sync::Arc;
 use crate::error::{ReadError, StorageError};
 use crate::known::applied::forget_mirrored;
 use crate::known::producers::{Mirrored, Producers};
-use crate::known::transactions::Transactions;
 use crate::partition_log::{Log, Writer};
 use ottla_storage::offload;
 use ottla_types::{Offset, ProducerId};
@@ -67,11 +66,7 @@ impl Log {
         if self.local_log_start_offset() > from {
             producers.set_incomplete();
         }
-        self.read_producers(
-            from..self.log_end_offset(),
-            &mut producers,
-            &mut Transactions::default(),
-        )?;
+        self.files().read_producers(from..self.log_end_offset(), &mut producers)?;
         Ok(producers)
     }
 }

@@ -11,8 +11,6 @@ use crate::directory::damage::DamageNotes;
 use crate::directory::tail::{NoBatch, Tail, check_batch};
 use crate::directory::to_open::LogToOpen;
 use crate::error::{ReadError, StorageError};
-use crate::known::applied::note_producer;
-use crate::known::applied::seen_at;
 use crate::known::epochs::{EpochHistory, EpochStart};
 use crate::known::incidents::{FOLDER_WAS_GONE, Incident, IncidentKind, Incidents};
 use crate::known::index::SegmentIndex;
@@ -23,13 +21,12 @@ use crate::known::recovery_summary::RecoverySummary;
 use crate::known::transactions::{AbortedTransaction, Transactions};
 use crate::partition_log::{Log, LogParts, Starts};
 use crate::replace::swap::finish_swaps;
-use crate::segment::scan::Headers;
 use crate::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX, Segment, base_offset_of};
 use crate::shared::{DirectoryShared, warn_of_damaged};
 use crate::stored::format::SegmentEntry;
 use crate::stored::{self, StoredLog};
 use crate::tiered::start_file::{START_FILE, StartFile};
-use crate::trim::earlier_producers::add_earlier_producers;
+use crate::trim::rewind::LogFiles;
 use ottla_types::{Offset, ProducerId, TimestampMs, TopicIdPartition, TopicPartition};
 
 /// Opens an existing log.
@@ -508,43 +505,27 @@ impl<'a> Recovery<'a> {
 
     /// Corrects the producers' state, which may be ahead of a log that lost stored records.
     fn repair_producers(&mut self, log_end: Offset) -> Result<(), StorageError> {
+        let files = LogFiles {
+            name: &self.name,
+            disk: &*self.shared.disk,
+            folder: &self.path,
+            segments: Arc::new(self.segments.clone()),
+            local_start: self.local_start,
+            now: self.shared.clock.wall(),
+        };
+        let Tail { producers, transactions, .. } = &mut self.tail;
         if self.summary.rebuilt && self.local_start > Offset::ZERO {
             ottla_types::reached!("log: producer state is rebuilt without a catalog");
-            self.tail.producers.set_incomplete();
-            self.add_earlier_producers();
+            producers.set_incomplete();
+            files.add_earlier_producers(producers);
         }
         if log_end >= self.recovery_point {
             return Ok(());
         }
-        let before = self.tail.producers.states().clone();
-        if self.tail.producers.truncate_end(log_end) {
-            self.tail.transactions.truncate_end(log_end);
-            return Ok(());
-        }
-        let now = self.shared.clock.wall();
-        self.tail.producers.clear();
-        if self.local_start > Offset::ZERO {
-            self.tail.producers.set_incomplete();
-        }
-        self.tail.transactions.clear();
-        for segment in &self.segments {
-            if let Err(error) = fold_producers(&mut self.tail, segment, now) {
-                let ReadError::Io { path, source } = error else {
-                    tracing::error!(log = %self.name, %error, "a damaged segment is passed over: producers in it are not known");
-                    self.tail.producers.set_incomplete();
-                    continue;
-                };
-                return Err(StorageError::Io { action: "read", path, source });
-            }
-        }
-        self.tail.producers.add_earlier(&before, log_end);
-        self.add_earlier_producers();
-        Ok(())
-    }
-
-    fn add_earlier_producers(&mut self) {
-        let base = self.segments.first().map_or(self.local_start, |first| first.base_offset());
-        add_earlier_producers(&*self.shared.disk, &self.path, base, &mut self.tail.producers);
+        files.rewind(log_end, producers, transactions).map_err(|error| match error {
+            ReadError::Io { path, source } => StorageError::Io { action: "read", path, source },
+            other => StorageError::Poisoned(other.to_string()),
+        })
     }
 }
 
@@ -561,22 +542,6 @@ fn correct_start_file(log: &Log, found: Option<Option<StartFile>>) -> Result<(),
         }
         updated => updated,
     }
-}
-
-/// Derives the producers' state from the batches of a segment.
-fn fold_producers(tail: &mut Tail, segment: &Segment, now: TimestampMs) -> Result<(), ReadError> {
-    for located in Headers::new(segment, 0, segment.size_bytes()) {
-        let located = located?;
-        let header = &located.header;
-        if header.producer_id == ProducerId::NONE {
-            continue;
-        }
-        let batch = segment.batch_at(located.position, header)?;
-        let seen = seen_at(header.max_timestamp, now);
-        let Tail { producers, transactions, .. } = &mut *tail;
-        note_producer(producers, transactions, header, &batch.bytes, seen);
-    }
-    Ok(())
 }
 
 /// Deletes segments and aborted transactions that are gone from the catalog, durably and before the log is used. Its next

@@ -387,6 +387,36 @@ impl Producers {
         enough
     }
 
+    /// Forgets each producer whose last batch is not the last one below `below` that `known` has.
+    pub(crate) fn forget_contradicted(
+        &mut self,
+        known: &BTreeMap<ProducerId, ProducerState>,
+        below: Offset,
+    ) {
+        self.states.retain(|id, state| {
+            let batches = known.get(id).into_iter().flat_map(|it| &it.batches);
+            let last = batches.rev().find(|batch| batch.last_offset < below);
+            last.is_none_or(|last| state.batches.back() == Some(last))
+        });
+    }
+
+    /// Opens the transactions with these first offsets, and closes all others.
+    pub(crate) fn set_open_transactions(
+        &mut self,
+        open: &BTreeMap<ProducerId, Offset>,
+        now: TimestampMs,
+    ) {
+        for (id, state) in &mut self.states {
+            if state.transaction_start.take().is_some() {
+                self.changed.insert(*id);
+            }
+        }
+        for (&id, &first) in open {
+            // An unknown producer gets the lowest epoch, which refuses no marker.
+            self.entry(id, ProducerEpoch(0), first, now).transaction_start = Some(first);
+        }
+    }
+
     /// Adds what `earlier` knows of the batches below `below`, where that is missing here. A transaction is not opened by
     /// it: whatever became of its marker, it has no records here to hold back.
     pub(crate) fn add_earlier(

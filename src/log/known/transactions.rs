@@ -147,11 +147,6 @@ impl Transactions {
         }
     }
 
-    /// Adds aborted transactions, in the place of any with the same markers.
-    pub(crate) fn replace_aborted(&mut self, known: impl IntoIterator<Item = AbortedTransaction>) {
-        self.aborted.extend(known.into_iter().map(|aborted| (aborted.last_offset, aborted)));
-    }
-
     /// True if the marker at this offset aborted a transaction.
     pub fn is_aborted_at(&self, marker: Offset) -> bool {
         self.aborted.contains_key(&marker)
@@ -162,11 +157,18 @@ impl Transactions {
         self.aborted.values()
     }
 
-    /// Removes what lies beyond the log's new end `log_end`. No transaction that began before may
-    /// have ended there or later.
+    /// The first offsets of the transactions that were open when the log ended at `log_end`, but for those that have
+    /// committed since.
+    pub(crate) fn open_at(&self, log_end: Offset) -> BTreeMap<ProducerId, Offset> {
+        let ongoing = self.ongoing.iter().map(|(first, id)| (*id, *first));
+        let aborted = self.aborted_from(log_end).map(|it| (it.producer_id, it.first_offset));
+        ongoing.chain(aborted).filter(|(_, first)| *first < log_end).collect()
+    }
+
+    /// Removes what lies beyond the log's new end `log_end`. A transaction whose marker goes is not opened again.
     pub fn truncate_end(&mut self, log_end: Offset) {
         self.ongoing.retain(|&first, _| first < log_end);
-        self.unreplicated.retain(|&first, _| first < log_end);
+        self.unreplicated.retain(|_, marker| *marker < log_end);
         self.aborted.retain(|&marker, _| marker < log_end);
     }
 
@@ -180,9 +182,5 @@ impl Transactions {
     /// Forgets the aborted transactions that ended before the log's new start `log_start`.
     pub fn truncate_start(&mut self, log_start: Offset) {
         self.aborted.retain(|&marker, _| marker >= log_start);
-    }
-
-    pub fn clear(&mut self) {
-        *self = Self::default();
     }
 }

@@ -1,6 +1,7 @@
 //! Makes an object from an [`UploadCandidate`], part by part. Each batch is verified on the way: the local copies are deleted
 //! afterwards, so damage that went up could never be mended.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -17,7 +18,7 @@ use crate::object::footer::{
 use crate::object::snapshot::ProducerSnapshot;
 use crate::partition_log::Log;
 use crate::segment::ReadMode;
-use crate::segment::scan::{Headers, misplaced};
+use crate::segment::scan::misplaced;
 use crate::stored::format::EpochEntry;
 use ottla_record::{Batch, BatchHeader, BatchSpan, batches};
 use ottla_types::remote::RemoteSegmentId;
@@ -314,31 +315,19 @@ fn apply(producers: &mut Producers, header: &BatchHeader, bytes: &Bytes, now: Ti
 /// Derives the producers at `start` from the local batches before it. The log's own state stands in for producers that have
 /// written nothing since.
 fn producers_before(log: &Log, start: Offset) -> Result<Producers, ReadError> {
-    let segments = log.segments.load_full();
-    let now = log.shared.clock.wall();
-    let mut read = Producers::default();
+    let (files, mut read) = (log.files(), Producers::default());
     if let Some(mirrored) = log.mirrored() {
         read.set_mirrored(mirrored);
     }
-    if segments.first().is_some_and(|first| first.base_offset() > Offset::ZERO) {
+    if log.first_base_offset() > Offset::ZERO {
         read.set_incomplete();
     }
-    for segment in segments.iter().take_while(|segment| segment.base_offset() < start) {
-        for located in Headers::new(segment, 0, segment.size_bytes()) {
-            let batch = located.and_then(|it| match it.header.is_control() {
-                true => segment.batch_at(it.position, &it.header),
-                false => Ok(Batch { header: it.header, bytes: Bytes::new() }),
-            });
-            match batch {
-                Ok(batch) if batch.header.base_offset >= start => break,
-                Ok(batch) => apply(&mut read, &batch.header, &batch.bytes, now),
-                // These records are in the store already, or deleted. Their damage holds no others back.
-                Err(ReadError::Corrupt { .. }) => read.set_incomplete(),
-                Err(error) => return Err(error),
-            }
-        }
+    // These records are in the store already, or deleted. Their damage holds no others back.
+    if !files.read_producers(Offset::ZERO..start, &mut read)? {
+        // A hidden marker must not leave its transaction open. All that began here are decided.
+        read.set_open_transactions(&BTreeMap::new(), files.now);
     }
-    log.add_earlier_producers(&mut read);
+    files.add_earlier_producers(&mut read);
     let (mut states, mut forgotten) = (read.states().clone(), read.forgotten());
     let writer = log.writer.lock();
     for (id, state) in writer.producers.states() {

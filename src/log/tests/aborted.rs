@@ -4,7 +4,9 @@ use std::path::Path;
 
 use super::world::*;
 use crate::{AppendOrigin, Log, LogDirectory, ReadError, ReadMode};
+use ottla_record::HEADER_BYTES;
 use ottla_storage::{Catalog, Disk, OpenMode};
+use ottla_topic_config::TopicConfig;
 use ottla_types::Offset;
 
 /// Makes two checkpoints: the second one pages out what the first one has stored.
@@ -83,16 +85,59 @@ fn aborted_transactions_that_a_disk_has_lost_leave_the_catalog_too() {
     assert_eq!(stored_count(&world), all.len());
 }
 
+/// Changes each byte of each header in the first segment in turn.
 #[test]
-fn truncation_keeps_the_aborted_transactions_that_damage_hides() {
-    let world = World::new();
-    let (_directory, log) = one_log(&world);
-    let mut all = write_transactions(&log, 1_200, 1);
-    // The first batch's last offset, which the batches after it then contradict.
-    let file =
-        world.disk.open(&log.path().join("00000000000000000000.log"), OpenMode::Write).unwrap();
-    file.write_at(&[std::io::IoSlice::new(&[0x7f])], 26).unwrap();
-    log.truncate_to_blocking(Offset(900)).unwrap();
-    all.retain(|(_, _, marker)| *marker < 900);
-    assert_lists(&log, &all, "truncated");
+fn damage_changes_no_transaction_when_a_log_is_truncated_or_loses_its_end() {
+    let written = || {
+        let world = World::new();
+        let directory = world.open();
+        let config = TopicConfig { segment_bytes: 1_500, ..TopicConfig::default() };
+        let log = directory.create(&orders(), TOPIC_ID, config).unwrap();
+        let aborted = write_transactions(&log, 40, 3);
+        directory.checkpoint_blocking().unwrap();
+        (world, directory, log, aborted)
+    };
+    let (_world, _directory, log, aborted) = written();
+    let open_in = |log: &Log| Vec::from_iter(log.writer.lock().producers.open_transactions());
+    let (mut cut, ongoing) = (log.log_end_offset(), open_in(&log));
+    // The cut takes a commit marker, whose transaction may stay committed, and an abort marker.
+    let (open, needed) = loop {
+        cut = cut.plus(-1);
+        log.truncate_to_blocking(cut).unwrap();
+        let is_aborted = |first: Offset| aborted.iter().any(|it| it.1 == first.0);
+        let (open, mut needed) = (open_in(&log), open_in(&log));
+        needed.retain(|it| is_aborted(it.0) || ongoing.contains(it));
+        if needed.len() < open.len() && needed.iter().any(|it| is_aborted(it.0)) {
+            break (open, needed);
+        }
+    };
+    let ended: Vec<Aborted> = aborted.into_iter().filter(|it| it.2 < cut.0).collect();
+    assert!(!ended.is_empty());
+
+    let (first, last) = (log.segments.load()[0].clone(), log.active());
+    assert!(first.next_offset() < cut, "recovery reads the segment that has lost its end");
+
+    let headers = first.headers_from(Offset::ZERO, ReadMode::Blocking);
+    let positions = headers.map(|it| it.unwrap().position);
+    for at in positions.flat_map(|position| position..position + HEADER_BYTES as u64) {
+        for is_lost in [false, true] {
+            let (world, _directory, log, _) = written();
+            let open_file = |path| world.disk.open(path, OpenMode::Write).unwrap();
+            let changed = world.disk.read(first.path()).unwrap()[at as usize] ^ 0x21;
+            open_file(first.path()).write_at(&[std::io::IoSlice::new(&[changed])], at).unwrap();
+            let opened_again = is_lost.then(|| {
+                open_file(last.path()).set_len(last.size_bytes()).unwrap();
+                world.kill().open()
+            });
+            if !is_lost {
+                log.truncate_to_blocking(cut).unwrap();
+            }
+            let log = opened_again.as_ref().map_or(log, |it| it.log(&orders()).unwrap());
+            let (case, found) = (format!("byte {at}, lost: {is_lost}"), open_in(&log));
+            assert_eq!(log.log_end_offset(), cut, "{case}");
+            assert_lists(&log, &ended, &case);
+            assert!(needed.iter().all(|it| found.contains(it)), "{case}: {found:?}");
+            assert!(found.iter().all(|it| open.contains(it)), "{case}: {found:?}");
+        }
+    }
 }

@@ -8,7 +8,6 @@ use std::path::Path;
 
 use crate::error::{ReadError, StorageError};
 use crate::known::producers::{ProducerState, Producers};
-use crate::known::transactions::Transactions;
 use crate::object::footer::ObjectProducer;
 use crate::partition_log::Log;
 use crate::stored::format::{from_checked_bytes, to_checked_bytes};
@@ -62,15 +61,10 @@ impl Log {
         self.segments.load().first().map_or(Offset::ZERO, |first| first.base_offset())
     }
 
-    /// Adds the producers that wrote before the first segment. Blocks.
-    pub(crate) fn add_earlier_producers(&self, producers: &mut Producers) {
-        add_earlier_producers(&*self.shared.disk, &self.path, self.first_base_offset(), producers);
-    }
-
     /// The producers at `offset`, below the local start, as far as `known` and the file show them. Blocks.
     pub(crate) fn producers_at_remote(&self, known: &Producers, offset: Offset) -> Producers {
         let (mut stored, mut producers) = (Producers::default(), Producers::default());
-        self.add_earlier_producers(&mut stored);
+        self.files().add_earlier_producers(&mut stored);
         if let Some(mirrored) = known.mirrored() {
             producers.set_mirrored(mirrored);
         }
@@ -118,7 +112,7 @@ impl Log {
             return Ok(wanted);
         }
         let mut read = self.producers_in(Offset::ZERO, base)?;
-        self.add_earlier_producers(&mut read);
+        self.files().add_earlier_producers(&mut read);
         Ok(wanted.into_keys().filter_map(|id| Some((id, read.get(id)?.clone()))).collect())
     }
 
@@ -127,7 +121,7 @@ impl Log {
         if let Some(mirrored) = self.mirrored() {
             producers.set_mirrored(mirrored);
         }
-        self.read_producers(from..to, &mut producers, &mut Transactions::default())?;
+        self.files().read_producers(from..to, &mut producers)?;
         Ok(producers)
     }
 

@@ -1,21 +1,18 @@
 //! Moves the end of a log back, always in this order: the catalog is updated durably, then the files
 //! follow. A crash in between leaves more bytes than the catalog knows, never fewer.
 
-use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::error::{ReadError, StorageError, TruncateError};
-use crate::known::applied::{note_producer, seen_at};
 use crate::known::incidents::IncidentKind;
-use crate::known::producers::Producers;
-use crate::known::transactions::{AbortedTransaction, Transactions};
+use crate::known::transactions::AbortedTransaction;
 use crate::partition_log::{Log, Writer};
 use crate::segment::scan::Headers;
 use crate::segment::{ReadMode, Segment};
 use crate::stored;
 use ottla_storage::{CatalogBatch, offload};
-use ottla_types::{Offset, ProducerId};
+use ottla_types::Offset;
 
 /// The place of a cut: the number of segments that stay, the size of the last of them, and the new
 /// end of the log.
@@ -132,13 +129,17 @@ impl Log {
         self.epochs.write().truncate_end(cut.log_end);
         ends.compacted.fetch_min(cut.log_end.0, Ordering::AcqRel);
         ends.flagged_end.fetch_min(cut.log_end.0, Ordering::AcqRel);
-        let mut undone: Vec<AbortedTransaction> =
-            self.transactions.lock().aborted().copied().collect();
-        self.rewind_producers(writer, cut.log_end)?;
+        // Readers need the lock while the segments are read.
+        let mut transactions = self.transactions.lock().clone();
+        let undone: Vec<AbortedTransaction> =
+            transactions.aborted_from(cut.log_end).copied().collect();
+        self.files().rewind(cut.log_end, &mut writer.producers, &mut transactions)?;
+        let mut current = self.transactions.lock();
+        *current = transactions;
+        current.replicated_to(self.high_watermark());
+        self.publish_first_unstable(&current);
+        drop(current);
         self.forget_mirrored(writer);
-        // This includes transactions whose records compaction has removed: reading the log again
-        // does not find them.
-        undone.retain(|known| !self.transactions.lock().is_aborted_at(known.last_offset));
 
         let bytes = old_bytes.saturating_sub(self.size_bytes());
         let reason = "the records of another leader take this place";
@@ -196,81 +197,6 @@ impl Log {
         self.ends.flushed.fetch_max(plan.log_end.0, Ordering::AcqRel);
         self.ends.recovery_point.fetch_max(plan.log_end.0, Ordering::AcqRel);
         self.note_change();
-        Ok(())
-    }
-
-    /// Restores producers and transactions to their state when the log ended at `log_end`: from
-    /// memory if that suffices, otherwise from the batch headers. A damaged batch is skipped: it is
-    /// mended later, and is no reason to leave the log uncut.
-    fn rewind_producers(&self, writer: &mut Writer, log_end: Offset) -> Result<(), ReadError> {
-        let before = writer.producers.states().clone();
-        let enough = writer.producers.truncate_end(log_end);
-        if enough {
-            let mut transactions = self.transactions.lock();
-            transactions.truncate_end(log_end);
-            self.publish_first_unstable(&transactions);
-            return Ok(());
-        }
-        ottla_types::reached!("log: truncation rebuilds the producer state");
-        tracing::info!(log = %self.topic_partition, "reading the producers' state from the log");
-        writer.producers.clear();
-        if self.local_log_start_offset() > Offset::ZERO {
-            writer.producers.set_incomplete();
-        }
-        let mut transactions = Transactions::default();
-        self.read_producers(Offset::ZERO..log_end, &mut writer.producers, &mut transactions)?;
-        // The segments do not show the batches that are deleted, or only in remote storage.
-        writer.producers.add_earlier(&before, log_end);
-        self.add_earlier_producers(&mut writer.producers);
-        transactions.replicated_to(self.high_watermark());
-        let mut current = self.transactions.lock();
-        // Damage may have hidden some from this reading, or their true beginnings.
-        transactions
-            .replace_aborted(current.aborted().filter(|it| it.last_offset < log_end).copied());
-        *current = transactions;
-        self.publish_first_unstable(&current);
-        Ok(())
-    }
-
-    /// Applies the batches in `from..to` to `producers` and `transactions`.
-    pub(crate) fn read_producers(
-        &self,
-        Range { start: from, end: to }: Range<Offset>,
-        producers: &mut Producers,
-        transactions: &mut Transactions,
-    ) -> Result<(), ReadError> {
-        let now = self.shared.clock.wall();
-        let segments = self.segments.load_full();
-        for segment in segments.iter().filter(|it| it.next_offset() > from && it.base_offset() < to)
-        {
-            let headers = match segment.base_offset() < from {
-                true => segment.headers_from(from, ReadMode::Blocking),
-                false => Headers::new(segment, 0, segment.size_bytes()),
-            };
-            for located in headers {
-                let read = located.and_then(|located| {
-                    let is_control = located.header.is_control();
-                    let batch = || segment.batch_at(located.position, &located.header);
-                    let bytes = if is_control { batch()?.bytes } else { bytes::Bytes::new() };
-                    Ok((located.header, bytes))
-                });
-                let (header, bytes) = match read {
-                    Ok(read) => read,
-                    Err(error @ ReadError::Corrupt { .. }) => {
-                        tracing::warn!(log = %self.topic_partition, %error, "a damaged batch is passed over: its producer's last batches are not known");
-                        producers.set_incomplete();
-                        continue;
-                    }
-                    Err(error) => return Err(error),
-                };
-                let header = &header;
-                if header.producer_id == ProducerId::NONE || header.base_offset >= to {
-                    continue;
-                }
-                let seen = seen_at(header.max_timestamp, now);
-                note_producer(producers, transactions, header, &bytes, seen);
-            }
-        }
         Ok(())
     }
 

@@ -63,9 +63,9 @@ pub const BUGS: &[Bug] = &[
         breaks: "after a cut the batches that it took are still taken for duplicates, and so \
                  acknowledged when they are sent again",
         edits: &[(
-            "src/log/trim/truncate.rs",
-            "        let enough = writer.producers.truncate_end(log_end);",
-            "        let enough = PLANTED || writer.producers.truncate_end(log_end);",
+            "src/log/trim/rewind.rs",
+            "        let enough = producers.truncate_end(log_end);",
+            "        let enough = PLANTED || producers.truncate_end(log_end);",
         )],
     },
     Bug {
