@@ -76,11 +76,17 @@ fn beat(
     let member = edit.member(&id);
     let assigned = &member.current.assigned;
     let mut response = respond(&mut edit, request, &member, &configured, delay);
+    let is_new = *assigned != before.current.assigned;
+    if is_new && let Some(it) = edit.group.members.get_mut(&id) {
+        it.reported.has_epochs_assignment = member.current.epoch != before.current.epoch;
+    }
+    // Kafka sends an assignment only once. Clients before 4.4 get it again only if they may have missed it.
+    let repeats = member.metadata.reports_offsets || !before.reported.has_epochs_assignment;
     // A member that names another epoch or other tasks than its own joins, or has missed a response.
-    let shows = body.member_epoch == JOIN_EPOCH
+    let shows = is_new
+        || body.member_epoch == JOIN_EPOCH
         || body.member_epoch != before.current.epoch
-        || *assigned != before.current.assigned
-        || (member.metadata.reports_offsets && owned.is_some_and(|owned| owned != *assigned));
+        || (repeats && owned.is_some_and(|owned| owned != *assigned));
     if shows {
         response.active_tasks = Some(listed(&assigned.active));
         response.standby_tasks = Some(listed(&assigned.standby));

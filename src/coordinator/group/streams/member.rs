@@ -271,6 +271,8 @@ impl Timers {
 pub(super) struct Reported {
     /// The tasks that it last said it has.
     pub owned: Option<Arc<Assignment>>,
+    /// True if its assignment came with a new epoch: by naming that epoch it shows that it has both.
+    pub has_epochs_assignment: bool,
     /// For the state on its instance's disk: the sum of the offsets in each task's changelogs.
     pub offsets: Arc<BTreeMap<TaskId, i64>>,
     /// The sum of the changelogs' ends, for the tasks whose state it reads. `i64::MAX` is unknown.

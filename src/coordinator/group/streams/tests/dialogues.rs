@@ -104,7 +104,7 @@ fn member_that_keeps_revoked_tasks_is_removed_also_after_a_failover() {
             world.fail_over();
         }
         world.bench.pass(19 * SECOND);
-        assert_eq!(world.says(owning("a", 2, [&[0, 1], &[], &[]])), "2");
+        assert_eq!(world.says(owning("a", 2, [&[0, 1], &[], &[]])), "2 a0");
         world.bench.pass(SECOND);
         assert_eq!(world.says(beat("b", 3)), "4 a0,1");
         assert_eq!(world.bench.rebalances().pop().unwrap().cause, RebalanceCause::PollTimedOut);
@@ -124,6 +124,23 @@ fn lost_response_is_repeated_but_other_epochs_are_fenced() {
     for (standbys, expected) in [("1", "5 a0,1"), ("2", "6 a0,1"), ("0", "7 a0,1")] {
         world.set("streams.num.standby.replicas", standbys);
         assert_eq!(world.says(owning("a", 3, [&[0], &[], &[]])), expected);
+    }
+}
+
+#[test]
+fn lost_response_is_repeated_within_an_epoch_also_to_a_client_without_offsets() {
+    for fails_over in [false, true] {
+        let mut world = World::new(2);
+        world.says(join("a"));
+        assert_eq!(world.says(join("b")), "3 none");
+        assert_eq!(world.says(beat("a", 2)), "2 a0");
+        assert_eq!(world.says(owning("a", 2, [&[0], &[], &[]])), "3");
+        assert_eq!(world.says(beat("b", 3)), "3 a1");
+        if fails_over {
+            world.fail_over();
+        }
+        assert_eq!(world.says(owning("b", 3, [&[]; 3])), "3 a1");
+        assert_eq!(world.says(owning("b", 3, [&[1], &[], &[]])), "3");
     }
 }
 
