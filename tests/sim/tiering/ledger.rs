@@ -1,13 +1,16 @@
 //! All batches that any leader of one partition has written, committed or not. Leader epochs select the
 //! batches of one log from them, so the ledger also holds across an unclean election.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::Bytes;
 use ottla_log::Log;
 use ottla_record::{BatchHeader, batches};
 use ottla_types::{LeaderEpoch, Offset};
+
+/// The most batches that an idempotent producer has in flight.
+const MAX_IN_FLIGHT: usize = 5;
 
 /// Leader epochs, each with its first offset. Oldest first.
 pub type Epochs = Vec<(LeaderEpoch, Offset)>;
@@ -117,6 +120,23 @@ impl Ledger {
                 due.partition_leader_epoch
             )),
         }
+    }
+
+    /// True if the producer of `batch` cannot send it again, since it has gone on too far in any leader's log.
+    pub fn is_past_retries(&self, batch: &BatchHeader) -> bool {
+        let own = self.batches.values().filter(|it| it.producer_id == batch.producer_id);
+        let mut later = BTreeSet::new();
+        for other in own {
+            if other.producer_epoch > batch.producer_epoch {
+                return true;
+            }
+            if other.producer_epoch == batch.producer_epoch
+                && other.base_sequence > batch.base_sequence
+            {
+                later.insert(other.base_sequence);
+            }
+        }
+        later.len() >= MAX_IN_FLIGHT
     }
 
     /// Returns the most bytes that any log can have had from `offset` on.

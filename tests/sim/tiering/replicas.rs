@@ -63,7 +63,8 @@ pub fn check_start(
 }
 
 /// Checks that a follower which has begun behind the bucket's records knows the leader's epochs and producers.
-pub fn check_restored(ledger: &Ledger, log: &Log) -> Result<(), String> {
+/// With `stores_differ`, a leader may have lacked the objects that show a producer after an unclean election.
+pub fn check_restored(ledger: &Ledger, log: &Log, stores_differ: bool) -> Result<(), String> {
     let (start, local_start) = (ledger.start, log.local_log_start_offset());
     let epochs = log.epoch_starts();
     let remote = ledger.select(&epochs, start..local_start)?;
@@ -78,7 +79,8 @@ pub fn check_restored(ledger: &Ledger, log: &Log) -> Result<(), String> {
                 && state.transaction_start.is_some() == is_open
                 && (last.is_control() || remembered == Some(last.base_offset))
         });
-        if !is_known {
+        let may_be_unknown = || stores_differ && state.is_none() && ledger.is_past_retries(last);
+        if !is_known && !may_be_unknown() {
             let at = last.base_offset;
             return Err(format!("has {state:?} for producer {producer}, which wrote last at {at}"));
         }

@@ -94,7 +94,7 @@ impl Tiered {
             let what = format_args!("{} is restored at {}", self.name, now.local_start);
             moment.around.trace.note(&format!("n{node}"), what);
             recorder.count(RESTORES);
-            replicas::check_restored(&self.ledger, &log)
+            replicas::check_restored(&self.ledger, &log, moment.plan.strayed().is_some())
                 .map_err(|what| format!("is restored, and {what}"))?;
         }
         self.replicas.insert(node, now);
