@@ -91,8 +91,8 @@ pub enum Command {
         /// The broker's registration.
         broker_epoch: BrokerEpoch,
     },
-    /// A broker reports where its logs of lost partitions end (see [`super::awaits_log_end`]).
-    /// Answer: Done.
+    /// A broker reports where its logs of lost partitions end (see [`super::awaits_log_end`]), and those that
+    /// it leads and that have a later epoch than the metadata. Answer: Done.
     ReportLogEnds {
         node_id: NodeId,
         /// The broker's registration.

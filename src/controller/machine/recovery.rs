@@ -10,10 +10,13 @@ use crate::machine::{
     Decision, LogEnd, LogEnds, Note, Reply, ReportedLogEnd, Situation, first_leaders, replicas,
 };
 use ottla_metadata::{Cause, Image, Partition, Topic, election};
-use ottla_types::{BrokerEpoch, ErrorCode, NodeId, PartitionId};
+use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionId};
+
+/// The step by which a leader epoch passes that of its leader's log. Other logs may have still later ones.
+const EPOCH_ROOM: i32 = 1_000;
 
 /// Takes in reports about lost partitions. The last one that a partition waits for brings its
-/// recovery.
+/// recovery. A leader also reports a log that is ahead of the metadata (rule `reigns`).
 pub(super) fn report(
     situation: &Situation<'_>,
     node: NodeId,
@@ -39,10 +42,18 @@ pub(super) fn report(
         };
         let is_its_log = partition.directory_of(node) == Some(log.directory)
             || lacks_directory(situation.image, partition, node);
+        let index = log.partition;
+        if is_its_log && partition.leader == Some(node) && log.last_epoch > partition.leader_epoch {
+            let next = Partition {
+                leader_epoch: LeaderEpoch(log.last_epoch.0.saturating_add(EPOCH_ROOM)),
+                partition_epoch: partition.partition_epoch.next(),
+                ..Partition::clone(partition)
+            };
+            draft.push_partition(topic, index, next, Cause::Registered(node));
+        }
         if !partition.is_lost() || !is_its_log {
             continue;
         }
-        let index = log.partition;
         let known = situation.liveness.log_ends(topic.id, index);
         let mut ends = known.cloned().unwrap_or_default();
         ends.insert(node, ReportedLogEnd::new(&log, epoch));

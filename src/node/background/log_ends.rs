@@ -3,6 +3,8 @@
 //! every member of the last ISR and ELR has reported. A broker without the log reports an empty
 //! one, unless it was in sync: then there should be a log. After a takeover from Kafka
 //! this is how all partitions get their first leaders.
+//!
+//! A leader also reports a log with a later epoch than the metadata's, which would refuse all writes (rule `reigns`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,11 +48,18 @@ impl LogEndReports {
     pub async fn run(self) {
         let mut versions = self.metadata.subscribe();
         let mut explain_at = None;
+        // Only a log of an earlier run can be ahead of the metadata.
+        let mut ahead: Vec<LogEnd> = self.directories.iter().flat_map(|it| ends_in(it)).collect();
         loop {
             versions.borrow_and_update();
-            let logs = awaited(&self.metadata.image(), self.node_id, &self.directories);
-            if logs.is_empty() {
+            let image = self.metadata.image();
+            let lost = awaited(&image, self.node_id, &self.directories);
+            let logs = [lost.as_slice(), &led_ahead(&image, self.node_id, &mut ahead)].concat();
+            drop(image);
+            if lost.is_empty() {
                 explain_at = None;
+            }
+            if logs.is_empty() {
                 if versions.changed().await.is_err() {
                     return;
                 }
@@ -62,9 +71,9 @@ impl LogEndReports {
                 }
             }
             let now = self.clock.monotonic();
-            if now >= *explain_at.get_or_insert(now.plus(EXPLAIN_AFTER)) {
+            if !lost.is_empty() && now >= *explain_at.get_or_insert(now.plus(EXPLAIN_AFTER)) {
                 explain_at = Some(now.plus(EXPLAIN_EVERY));
-                self.explain(&logs);
+                self.explain(&lost);
             }
             // The controller keeps reports only in memory, so they are repeated while a partition
             // stays lost.
@@ -127,6 +136,26 @@ impl LogEndReports {
             }
         }
     }
+}
+
+fn ends_in(directory: &LogDirectory) -> impl Iterator<Item = LogEnd> {
+    directory.logs().into_iter().filter_map(|log| {
+        Some(LogEnd {
+            topic_id: log.topic_id(),
+            partition: log.topic_partition().partition,
+            directory: directory.directory_id(),
+            last_epoch: log.latest_epoch()?,
+            log_end: log.log_end_offset(),
+        })
+    })
+}
+
+/// Drops the logs whose epochs the metadata has reached, and returns the others that `node` leads.
+fn led_ahead(image: &Image, node: NodeId, ahead: &mut Vec<LogEnd>) -> Vec<LogEnd> {
+    let of = |log: &LogEnd| image.topic_by_id(log.topic_id)?.partition(log.partition);
+    ahead.retain(|log| of(log).is_none_or(|partition| partition.leader_epoch < log.last_epoch));
+    let is_led = |log: &&LogEnd| of(log).is_some_and(|partition| partition.leader == Some(node));
+    ahead.iter().filter(is_led).cloned().collect()
 }
 
 /// Names the partitions that have no leader because `node` was last in sync, and lacks the logs that it had.

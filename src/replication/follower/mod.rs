@@ -322,6 +322,10 @@ impl FollowerState {
             return Step::Stale;
         }
         match bounds {
+            // The metadata was put back in time. Its epochs are given again, so no part of the logs can be compared.
+            Ok((start, _)) if log.latest_epoch > leader_epoch => {
+                self.cut_at(Cut::FullyAndStartAt(start.min(log.start)))
+            }
             Ok((_, end)) if end < log.end => self.cut(end, log),
             Ok((start, _)) if start > log.end => self.cut_at(Cut::FullyAndStartAt(start)),
             Ok(_) | Err(_) => {

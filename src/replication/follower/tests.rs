@@ -177,6 +177,8 @@ fn rule_divergence_offset_out_of_range_looks_up_leaders_log_bounds() {
         (log(0, 10, 4), (0, 8), Step::Truncate(Cut::To(Offset(8)))),
         (log(9, 10, 4), (0, 8), Step::Truncate(Cut::FullyAndStartAt(Offset(8)))),
         (log(0, 10, 4), (5, 30), Step::Pause),
+        (log(2, 10, 6), (5, 30), Step::Truncate(Cut::FullyAndStartAt(Offset(2)))),
+        (log(2, 10, 6), (0, 8), Step::Truncate(Cut::FullyAndStartAt(Offset(0)))),
     ];
     for (ours, (start, leader_end), expected) in table {
         let mut follower = FollowerState::new(LEADER, LeaderEpoch(5));

@@ -97,6 +97,14 @@ impl Partition {
         if !matches!(standing.role, Role::Elected) {
             return;
         }
+        let leader_epoch = registration.assignment.leader_epoch;
+        if let Some(log_epoch) = self.log().latest_epoch().filter(|it| *it > leader_epoch) {
+            tracing::warn!(
+                partition = %self.topic_partition, %leader_epoch, %log_epoch,
+                "the log has a later leader epoch than the metadata, which may have lost changes: writes are \
+                 refused until the controller has raised the epoch"
+            );
+        }
         let start = LeadershipStart {
             local: self.node.node,
             assignment: &registration.assignment,
@@ -110,7 +118,7 @@ impl Partition {
         standing.role = Role::Leader(state);
         tracing::info!(
             partition = %self.topic_partition,
-            leader_epoch = %registration.assignment.leader_epoch,
+            %leader_epoch,
             epoch_start = %start.epoch_start,
             "this broker leads the partition"
         );

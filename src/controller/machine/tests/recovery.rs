@@ -55,6 +55,17 @@ fn unclean_recovery_waits_for_the_last_isr_and_elects_the_longest_log() {
 }
 
 #[test]
+fn rule_reigns_epoch_passes_that_of_the_leaders_log() {
+    let mut world = World::of(3).with_topic();
+    let before = world.state();
+    for (node, reported, epoch) in [(1, 0, 0), (2, 7, 0), (1, 7, 1_007), (1, 7, 1_007)] {
+        report(&mut world, node, reported, 10);
+        assert_eq!(world.partition().leader_epoch, LeaderEpoch(epoch), "{node}, {reported}");
+        assert_eq!(world.state(), before);
+    }
+}
+
+#[test]
 fn rule_eligible_blank_logs_do_not_lead_while_another_replica_is_away() {
     for is_given_up in [false, true] {
         let mut world = all_lost();
