@@ -81,10 +81,20 @@ fn begin(
                 );
                 return Err(ControllerRefusal::new(ErrorCode::InvalidReplicaAssignment, message));
             }
-            check_copies(situation, topic, partition, &replica_sets.replicas)?;
             replica_sets
         }
     };
+    let drops_in_sync = partition.isr.iter().any(|node| !replica_sets.replicas.contains(node));
+    if drops_in_sync
+        && !keeps_enough_copies(situation, topic, partition, &replica_sets.replicas)
+        && !Settings::of(situation, topic).unclean_leader_election()
+    {
+        let message = format!(
+            "Unable to change the reassignment of {name}:{index} because fewer than min.insync.replicas would \
+             have all records: keep the replicas that are in sync, or wait until the others are"
+        );
+        return Err(ControllerRefusal::new(ErrorCode::InvalidReplicaAssignment, message));
+    }
     let cause = Cause::reassigned(situation.image.metadata_level());
     enter(situation, draft, loads, (topic, index), replica_sets, cause);
     Ok(())
@@ -155,29 +165,7 @@ pub(super) fn cancelled(
         );
         return Err(ControllerRefusal::new(ErrorCode::InvalidReplicaAssignment, message));
     }
-    check_copies(situation, topic, partition, &replicas)?;
     Ok(ReplicaSets { replicas, adding: Vec::new(), removing: Vec::new() })
-}
-
-/// Refuses to drop replicas in sync that `min.insync.replicas` needs, unless the topic allows losses.
-fn check_copies(
-    situation: &Situation<'_>,
-    topic: &Topic,
-    partition: &Partition,
-    kept: &[NodeId],
-) -> Result<(), ControllerRefusal> {
-    if partition.isr.iter().all(|node| kept.contains(node))
-        || keeps_enough_copies(situation, topic, partition, kept)
-        || Settings::of(situation, topic).unclean_leader_election()
-    {
-        return Ok(());
-    }
-    let message = format!(
-        "Unable to change the reassignment in {} because fewer than min.insync.replicas would have all \
-         records: keep the replicas that are in sync, or wait until the others are",
-        topic.name
-    );
-    Err(ControllerRefusal::new(ErrorCode::InvalidReplicaAssignment, message))
 }
 
 /// True if the partition may lose acknowledged records by keeping only these replicas, and its topic does not allow that.
@@ -283,8 +271,7 @@ fn completed(situation: &Situation<'_>, topic: &Topic, partition: &Partition) ->
 
 /// Ends the reassignments that may end. Returns true if there were any.
 pub(super) fn complete(situation: &Situation<'_>, draft: &mut Draft) -> bool {
-    let reassigned = situation.image.partitions().filter(|(_, _, it)| it.is_reassigned());
-    let done = reassigned.filter_map(|(topic, index, partition)| {
+    let done = situation.image.partitions().filter_map(|(topic, index, partition)| {
         let place = TopicIdPartition { topic_id: topic.id, partition: index };
         let next = match situation.image.moved_for(place) {
             // That broker's copy is given up. Counting it would stall the moves that make new ones.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crate::known::producers::{ProducerAppend, ProducerBatch, ProducerMarker, Producers};
 use crate::known::transactions::Transactions;
 use ottla_record::{Batch, BatchHeader, EndTransactionMarker};
-use ottla_types::{Offset, TimestampMs};
+use ottla_types::{Offset, ProducerId, TimestampMs};
 
 /// Applies one batch to the producers and transactions of a log. Recovery uses it too.
 pub(crate) fn note_producer(
@@ -36,6 +36,19 @@ pub(crate) fn note_producer(
         transactions.begin(header.producer_id, header.base_offset);
     }
     producers.apply(&append, now);
+}
+
+/// Applies a batch that is read back, to the producers alone. Only a marker needs its `bytes`.
+pub(crate) fn note_stored(
+    producers: &mut Producers,
+    header: &BatchHeader,
+    bytes: &Bytes,
+    now: TimestampMs,
+) {
+    if header.producer_id != ProducerId::NONE {
+        let seen = seen_at(header.max_timestamp, now);
+        note_producer(producers, &mut Transactions::default(), header, bytes, seen);
+    }
 }
 
 /// Forgets the producers of mirrored records that no longer matter in a log of these offsets, with their transactions.

@@ -387,17 +387,21 @@ impl Producers {
         enough
     }
 
-    /// Forgets each producer whose last batch is not the last one below `below` that `known` has.
-    pub(crate) fn forget_contradicted(
+    /// Takes the last batches below `below` from `known`, for each producer that has another last batch here.
+    pub(crate) fn correct_by(
         &mut self,
         known: &BTreeMap<ProducerId, ProducerState>,
         below: Offset,
     ) {
-        self.states.retain(|id, state| {
-            let batches = known.get(id).into_iter().flat_map(|it| &it.batches);
-            let last = batches.rev().find(|batch| batch.last_offset < below);
-            last.is_none_or(|last| state.batches.back() == Some(last))
-        });
+        for (&id, state) in known {
+            let mut batches = state.batches.clone();
+            batches.retain(|batch| batch.last_offset < below);
+            let here = self.states.get(&id).and_then(|here| here.batches.back());
+            if batches.back().is_some_and(|last| here != Some(last)) {
+                let here = self.entry(id, state.epoch, state.first_offset, state.last_seen);
+                *here = ProducerState { batches, ..state.clone() };
+            }
+        }
     }
 
     /// Opens the transactions with these first offsets, and closes all others.
@@ -412,8 +416,12 @@ impl Producers {
             }
         }
         for (&id, &first) in open {
-            // An unknown producer gets the lowest epoch, which refuses no marker.
-            self.entry(id, ProducerEpoch(0), first, now).transaction_start = Some(first);
+            let state = self.entry(id, ProducerEpoch(0), first, now);
+            state.transaction_start = Some(first);
+            if state.batches.is_empty() {
+                // The transaction's epoch is unknown. The lowest one refuses no marker.
+                state.epoch = ProducerEpoch(0);
+            }
         }
     }
 
@@ -689,6 +697,28 @@ mod tests {
         // Release 0.3.0 could leave a transaction open in that epoch.
         producers.apply(&records(i16::MAX), NOW);
         assert_eq!(producers.check_marker(&marker(i16::MAX, 5), true), Ok(()));
+    }
+
+    #[test]
+    fn memory_corrects_what_damage_has_hidden() {
+        let (id, records) = (ProducerId(1), [batch(1, 3, 0, 1, 0), batch(1, 3, 1, 1, 1)]);
+        let mut read = with(&records[..1]);
+        read.set_mirrored(Mirrored::All);
+        read.correct_by(with(&records).states(), Offset(2));
+        assert_eq!(read.check(&records[1]), Ok(Sequence::Duplicate(records[1].batch)));
+
+        // All its batches are hidden, and its marker is cut off.
+        let marker = ProducerMarker {
+            producer_id: id,
+            producer_epoch: ProducerEpoch(4),
+            coordinator_epoch: 0,
+        };
+        let (mut known, mut read) = (with(&records), Producers::default());
+        known.apply_marker(&marker, Offset(2), NOW);
+        read.add_earlier(known.states(), Offset(2));
+        read.set_open_transactions(&BTreeMap::from([(id, Offset(0))]), NOW);
+        assert_eq!(read.check_marker(&marker, true), Ok(()));
+        assert_eq!(read.apply_marker(&marker, Offset(2), NOW), Some(Offset(0)));
     }
 
     #[test]

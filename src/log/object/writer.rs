@@ -8,9 +8,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::error::ReadError;
-use crate::known::applied::{note_producer, seen_at};
+use crate::known::applied::note_stored;
 use crate::known::producers::Producers;
-use crate::known::transactions::Transactions;
 use crate::object::candidate::UploadCandidate;
 use crate::object::footer::{
     ObjectChunkEntry, ObjectIndexEntry, encode_aborted, encode_index, encode_producers,
@@ -20,9 +19,9 @@ use crate::partition_log::Log;
 use crate::segment::ReadMode;
 use crate::segment::scan::misplaced;
 use crate::stored::format::EpochEntry;
-use ottla_record::{Batch, BatchHeader, BatchSpan, batches};
+use ottla_record::{Batch, BatchSpan, batches};
 use ottla_types::remote::RemoteSegmentId;
-use ottla_types::{Offset, ProducerId, TimestampMs};
+use ottla_types::{Offset, TimestampMs};
 
 /// The most bytes in a chunk, unless one batch has more. Each costs a request when it is read back.
 const CHUNK_BYTES: usize = 4 << 20;
@@ -217,7 +216,7 @@ impl ObjectWriter {
         chunk.size_bytes += bytes.len() as u32;
         chunk.crc = crc32c::crc32c_append(chunk.crc, bytes);
         self.index.chunks.push(chunk);
-        apply(&mut self.producers, header, bytes, now);
+        note_stored(&mut self.producers, header, bytes, now);
         self.pending.extend_from_slice(bytes);
         self.data_bytes += bytes.len() as u64;
         self.next_offset = header.next_offset();
@@ -298,17 +297,9 @@ impl Log {
         let now = self.shared.clock.wall();
         for batch in batches(chunk).flatten().filter(|it| offsets.contains(&it.header.base_offset))
         {
-            apply(&mut producers, &batch.header, &batch.bytes, now);
+            note_stored(&mut producers, &batch.header, &batch.bytes, now);
         }
         ProducerSnapshot { states: producers.states().clone(), forgotten: producers.forgotten() }
-    }
-}
-
-/// Applies a batch to the producers. The log itself knows the aborted transactions.
-fn apply(producers: &mut Producers, header: &BatchHeader, bytes: &Bytes, now: TimestampMs) {
-    if header.producer_id != ProducerId::NONE {
-        let seen = seen_at(header.max_timestamp, now);
-        note_producer(producers, &mut Transactions::default(), header, bytes, seen);
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::error::ReadError;
-use crate::known::applied::{note_producer, seen_at};
+use crate::known::applied::note_stored;
 use crate::known::producers::Producers;
 use crate::known::transactions::Transactions;
 use crate::partition_log::Log;
@@ -16,7 +16,7 @@ use crate::segment::scan::{Headers, Located};
 use crate::segment::{ReadMode, Segment};
 use crate::trim::earlier_producers::add_earlier_producers;
 use ottla_storage::Disk;
-use ottla_types::{Offset, ProducerId, TimestampMs, TopicPartition};
+use ottla_types::{Offset, TimestampMs, TopicPartition};
 
 /// The files of a log, which may not be open yet. All methods block.
 pub(crate) struct LogFiles<'a> {
@@ -66,7 +66,7 @@ impl LogFiles<'_> {
                     open.insert(id, first);
                 }
             }
-            producers.forget_contradicted(&before, log_end);
+            producers.correct_by(&before, log_end);
             // The segments do not show the batches that are deleted, or only in remote storage.
             producers.add_earlier(&before, log_end);
             self.add_earlier_producers(producers);
@@ -90,14 +90,11 @@ impl LogFiles<'_> {
         producers: &mut Producers,
     ) -> Result<bool, ReadError> {
         let is_whole = self.for_each_batch(offsets, |segment, Located { position, header }| {
-            if header.producer_id != ProducerId::NONE {
-                let bytes = match header.is_control() {
-                    true => segment.batch_at(position, &header)?.bytes,
-                    false => Bytes::new(),
-                };
-                let seen = seen_at(header.max_timestamp, self.now);
-                note_producer(producers, &mut Transactions::default(), &header, &bytes, seen);
-            }
+            let bytes = match header.is_control() {
+                true => segment.batch_at(position, &header)?.bytes,
+                false => Bytes::new(),
+            };
+            note_stored(producers, &header, &bytes, self.now);
             Ok(())
         })?;
         if !is_whole {
@@ -126,7 +123,8 @@ impl LogFiles<'_> {
                 true => segment.headers_from(from, ReadMode::Blocking),
                 false => Headers::new(segment, 0, segment.size_bytes()),
             };
-            let wanted = headers.filter(|it| !matches!(it, Ok(it) if it.header.base_offset >= to));
+            let wanted =
+                headers.take_while(|it| !matches!(it, Ok(it) if it.header.base_offset >= to));
             for located in wanted {
                 match located.and_then(|located| visit(segment, located)) {
                     Err(error @ ReadError::Corrupt { .. }) => {
