@@ -84,6 +84,7 @@ fn begin(
             replica_sets
         }
     };
+    // The cluster's own cancellations are exempt: a move to a lost broker must end before healing can go on.
     let drops_in_sync = partition.isr.iter().any(|node| !replica_sets.replicas.contains(node));
     if drops_in_sync
         && !keeps_enough_copies(situation, topic, partition, &replica_sets.replicas)
@@ -271,7 +272,8 @@ fn completed(situation: &Situation<'_>, topic: &Topic, partition: &Partition) ->
 
 /// Ends the reassignments that may end. Returns true if there were any.
 pub(super) fn complete(situation: &Situation<'_>, draft: &mut Draft) -> bool {
-    let done = situation.image.partitions().filter_map(|(topic, index, partition)| {
+    let reassigned = situation.image.partitions().filter(|(_, _, it)| it.is_reassigned());
+    let done = reassigned.filter_map(|(topic, index, partition)| {
         let place = TopicIdPartition { topic_id: topic.id, partition: index };
         let next = match situation.image.moved_for(place) {
             // That broker's copy is given up. Counting it would stall the moves that make new ones.
