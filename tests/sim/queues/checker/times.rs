@@ -59,8 +59,9 @@ fn is_after(trail: &Trail<'_>, failed: &Acquired<'_>, next: &Acquired<'_>) -> bo
         it.verdict == Verdict::Release
             && it.is_confirmed()
             && it.is_by_holder
-            // The acknowledgements in the fetch itself are for an earlier delivery.
+            // One that is sent with the fetch, or before its response, may be for an earlier delivery.
             && !std::ptr::eq(it.exchange, failed.exchange)
+            && it.exchange.invoked >= failed.exchange.completed
             && it.exchange.session == failed.exchange.session
             && it.exchange.invoked == failed.held_until
             // A session outlives leader epochs, and may have got the record again.
