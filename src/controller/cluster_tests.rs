@@ -140,6 +140,23 @@ async fn a_node_that_lags_far_behind_catches_up_from_a_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rule_sequences_restored_controller_gives_out_other_producer_ids() {
+    let mut cluster = Cluster::new(1);
+    cluster.start_all().await;
+    let broker_epoch = cluster.bring_up(1).await;
+    let command = Command::AllocateProducerIds { node_id: NodeId(1), broker_epoch };
+    let backup = cluster.nodes[&1].copied();
+    let lost = cluster.submit(1, command.clone()).await;
+    assert_eq!(lost, Reply::ProducerIds { first: ottla_types::ProducerId(0), count: 1_000 });
+    cluster.kill(1).await;
+    cluster.nodes.insert(1, backup);
+    cluster.start_all().await;
+    let again = cluster.submit(1, command).await;
+    assert!(matches!(again, Reply::ProducerIds { .. }) && again != lost, "{again:?}");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn learner_whose_disk_is_restored_catches_up_with_entries_or_a_snapshot() {
     for snapshot_every in [5_000, 20] {
         let mut cluster = Cluster::new(1);

@@ -146,6 +146,9 @@ impl DecisionLoop {
             self.voter_notices = VoterNotices::begin(members.membership());
             let at = self.clock.monotonic();
             let image = self.metadata.image();
+            if image.timeline.controller().is_some() {
+                self.liveness.skip_producer_ids(image.next_producer_id, self.random.bits());
+            }
             for broker in image.brokers.values().filter(|broker| !broker.fenced) {
                 let (node_id, broker_epoch) = (broker.node_id, broker.broker_epoch);
                 self.liveness.note(Note::Unfenced { node_id, broker_epoch, at });

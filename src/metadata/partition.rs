@@ -87,6 +87,11 @@ impl Partition {
         self.isr.contains(&node)
     }
 
+    /// True if the replica is known to have everything committed.
+    pub fn is_eligible(&self, node: NodeId) -> bool {
+        self.in_isr(node) || self.elr.contains(&node)
+    }
+
     pub fn directory_of(&self, node: NodeId) -> Option<DirectoryId> {
         let index = self.replicas.iter().position(|&replica| replica == node)?;
         self.directories.get(index).copied()

@@ -75,7 +75,7 @@ pub enum MetadataRecord {
         /// The new value; none if the default applies again.
         value: Option<String>,
     },
-    /// A broker was given all producer ids from the end of the last block up to `next_producer_id`.
+    /// A broker was given a block of producer ids that ends at `next_producer_id`.
     ProducerIds {
         node_id: NodeId,
         /// The epoch of the broker's registration.

@@ -12,11 +12,11 @@ use crate::machine::{
 use ottla_metadata::{Cause, Image, Partition, Topic, election};
 use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionId};
 
-/// The step by which a leader epoch passes that of its leader's log. Other logs may have still later ones.
+/// The step by which a leader epoch passes that of a log. Other logs may have still later ones.
 const EPOCH_ROOM: i32 = 1_000;
 
 /// Takes in reports about lost partitions. The last one that a partition waits for brings its
-/// recovery. A leader also reports a log that is ahead of the metadata (rule `reigns`).
+/// recovery. A log with a later epoch than the metadata's makes its partition lost (rule `reigns`).
 pub(super) fn report(
     situation: &Situation<'_>,
     node: NodeId,
@@ -43,12 +43,8 @@ pub(super) fn report(
         let is_its_log = partition.directory_of(node) == Some(log.directory)
             || lacks_directory(situation.image, partition, node);
         let index = log.partition;
-        if is_its_log && partition.leader == Some(node) && log.last_epoch > partition.leader_epoch {
-            let next = Partition {
-                leader_epoch: LeaderEpoch(log.last_epoch.0.saturating_add(EPOCH_ROOM)),
-                partition_epoch: partition.partition_epoch.next(),
-                ..Partition::clone(partition)
-            };
+        if is_its_log && partition.is_eligible(node) && log.last_epoch > partition.leader_epoch {
+            let next = to_be_compared(partition, log.last_epoch);
             draft.push_partition(topic, index, next, Cause::Registered(node));
         }
         if !partition.is_lost() || !is_its_log {
@@ -61,6 +57,22 @@ pub(super) fn report(
         recover(situation, &mut draft, &mut loads, (topic, index, partition), &ends);
     }
     draft.reply(Reply::Done)
+}
+
+/// Returns the partition as lost: the metadata lacks changes up to `log_epoch`, so its ISR proves nothing.
+fn to_be_compared(partition: &Partition, log_epoch: LeaderEpoch) -> Partition {
+    let sets = [&partition.isr, &partition.elr, &partition.last_known_elr];
+    let mut awaited = partition.replicas.clone();
+    awaited.retain(|node| sets.iter().any(|set| set.contains(node)));
+    Partition {
+        leader: None,
+        isr: Vec::new(),
+        elr: Vec::new(),
+        last_known_elr: awaited,
+        leader_epoch: LeaderEpoch(log_epoch.0.saturating_add(EPOCH_ROOM)),
+        partition_epoch: partition.partition_epoch.next(),
+        ..partition.clone()
+    }
 }
 
 /// Recovers partitions that only waited for a member that has since been given up or wiped, and

@@ -3,12 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::machine::PRODUCER_ID_BLOCK;
 use crate::machine::command::LogEnd;
 use ottla_metadata::{FeatureRange, Image};
 use ottla_types::machine::Now;
 use ottla_types::{
-    BrokerEpoch, LeaderEpoch, Monotonic, NodeId, Offset, PartitionId, TopicId, TopicIdPartition,
+    BrokerEpoch, LeaderEpoch, Monotonic, NodeId, Offset, PartitionId, ProducerId, TopicId,
+    TopicIdPartition,
 };
+
+/// So many blocks of producer ids make a clash unlikely, and leave room for millions of failovers below 2^53.
+const MAX_SKIPPED_BLOCKS: u64 = 1 << 22;
 
 /// The features that each member of the quorum supports; none for a member that has not been heard
 /// since the controller started.
@@ -75,6 +80,8 @@ pub struct Liveness {
     pub members: Members,
     unfenced_since: BTreeMap<NodeId, (BrokerEpoch, Monotonic)>,
     log_ends: BTreeMap<TopicIdPartition, LogEnds>,
+    /// No lower producer id is given out.
+    pub(super) producer_id_floor: i64,
 }
 
 /// The ends of one lost partition's logs, by broker.
@@ -150,6 +157,15 @@ impl Liveness {
                 self.log_ends.remove(&TopicIdPartition { topic_id, partition });
             }
         }
+    }
+
+    /// Skips a random number of the producer ids from `next` on. This controller's metadata may lack blocks that were given
+    /// out, and a new producer with an old id would have its first batch dropped as a duplicate (rule `sequences`).
+    pub(crate) fn skip_producer_ids(&mut self, next: ProducerId, random_bits: u64) {
+        let blocks = (random_bits % MAX_SKIPPED_BLOCKS).cast_signed();
+        // At the end of the ids there is nothing to skip.
+        let floor = next.0.checked_add(blocks * i64::from(PRODUCER_ID_BLOCK));
+        self.producer_id_floor = floor.unwrap_or_default();
     }
 
     /// True if a process of that registration is known to be alive.

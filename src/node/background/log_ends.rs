@@ -4,7 +4,7 @@
 //! one, unless it was in sync: then there should be a log. After a takeover from Kafka
 //! this is how all partitions get their first leaders.
 //!
-//! A leader also reports a log with a later epoch than the metadata's, which would refuse all writes (rule `reigns`).
+//! It also reports a log with a later epoch than the metadata's, which would refuse all writes (rule `reigns`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,12 +49,13 @@ impl LogEndReports {
         let mut versions = self.metadata.subscribe();
         let mut explain_at = None;
         // Only a log of an earlier run can be ahead of the metadata.
-        let mut ahead: Vec<LogEnd> = self.directories.iter().flat_map(|it| ends_in(it)).collect();
+        let at_start = self.directories.iter().flat_map(|directory| directory.logs());
+        let mut unchecked: Vec<_> = at_start.map(|log| log.topic_partition().clone()).collect();
         loop {
             versions.borrow_and_update();
             let image = self.metadata.image();
             let lost = awaited(&image, self.node_id, &self.directories);
-            let logs = [lost.as_slice(), &led_ahead(&image, self.node_id, &mut ahead)].concat();
+            let logs = [lost.as_slice(), &self.ahead(&image, &mut unchecked)].concat();
             drop(image);
             if lost.is_empty() {
                 explain_at = None;
@@ -79,6 +80,29 @@ impl LogEndReports {
             // stays lost.
             let _ = tokio::time::timeout(PATIENCE, versions.changed()).await;
         }
+    }
+
+    /// Returns the eligible logs that are ahead of the metadata. Drops from `unchecked` those that are not ahead.
+    fn ahead(&self, image: &Image, unchecked: &mut Vec<TopicPartition>) -> Vec<LogEnd> {
+        let mut ahead = Vec::new();
+        unchecked.retain(|name| {
+            let mut logs = self.directories.iter().filter_map(|it| Some((it, it.log(name)?)));
+            let Some((directory, log)) = logs.next() else { return false };
+            let Some(last_epoch) = log.latest_epoch() else { return false };
+            let (topic_id, partition) = (log.topic_id(), name.partition);
+            // The metadata may still be catching up.
+            let Some(known) = image.topic_by_id(topic_id).and_then(|it| it.partition(partition))
+            else {
+                return true;
+            };
+            let is_ahead = last_epoch > known.leader_epoch;
+            if is_ahead && known.is_eligible(self.node_id) {
+                let (directory, log_end) = (directory.directory_id(), log.log_end_offset());
+                ahead.push(LogEnd { topic_id, partition, directory, last_epoch, log_end });
+            }
+            is_ahead
+        });
+        ahead
     }
 
     fn explain(&self, lost: &[LogEnd]) {
@@ -136,26 +160,6 @@ impl LogEndReports {
             }
         }
     }
-}
-
-fn ends_in(directory: &LogDirectory) -> impl Iterator<Item = LogEnd> {
-    directory.logs().into_iter().filter_map(|log| {
-        Some(LogEnd {
-            topic_id: log.topic_id(),
-            partition: log.topic_partition().partition,
-            directory: directory.directory_id(),
-            last_epoch: log.latest_epoch()?,
-            log_end: log.log_end_offset(),
-        })
-    })
-}
-
-/// Drops the logs whose epochs the metadata has reached, and returns the others that `node` leads.
-fn led_ahead(image: &Image, node: NodeId, ahead: &mut Vec<LogEnd>) -> Vec<LogEnd> {
-    let of = |log: &LogEnd| image.topic_by_id(log.topic_id)?.partition(log.partition);
-    ahead.retain(|log| of(log).is_none_or(|partition| partition.leader_epoch < log.last_epoch));
-    let is_led = |log: &&LogEnd| of(log).is_some_and(|partition| partition.leader == Some(node));
-    ahead.iter().filter(is_led).cloned().collect()
 }
 
 /// Names the partitions that have no leader because `node` was last in sync, and lacks the logs that it had.

@@ -113,6 +113,9 @@ pub struct FollowerState {
     /// That of the last response.
     leader_high_watermark: Option<Offset>,
     has_caught_up: bool,
+    /// True if it is in the ISR or the ELR.
+    pub(crate) is_eligible: bool,
+    has_cut_empty_epochs: bool,
 }
 
 impl FollowerState {
@@ -127,6 +130,8 @@ impl FollowerState {
             not_before: Monotonic::default(),
             leader_high_watermark: None,
             has_caught_up: false,
+            is_eligible: false,
+            has_cut_empty_epochs: false,
         }
     }
 
@@ -260,6 +265,21 @@ impl FollowerState {
         step
     }
 
+    /// Handles a log with a later epoch than the leader's: the metadata has lost changes (rule `reigns`).
+    fn give_up_epochs(&mut self, leader_start: Offset, log: LogView, now: Monotonic) -> Step {
+        if self.is_eligible {
+            // It may be elected, so it keeps its records. The controller compares the logs.
+            self.failed(now);
+            return Step::Pause;
+        }
+        // That is enough if the later epochs have no records.
+        if !std::mem::replace(&mut self.has_cut_empty_epochs, true) {
+            return self.cut_at(Cut::To(log.end));
+        }
+        // Epochs were given twice, so no part of the logs can be compared.
+        self.cut_at(Cut::FullyAndStartAt(leader_start.min(log.start)))
+    }
+
     /// True if a fetch still matches this leader epoch and this log (KAFKA-18991).
     fn describes(&self, params: &FetchParams, log: LogView) -> bool {
         params.leader_epoch == self.leader_epoch
@@ -322,9 +342,8 @@ impl FollowerState {
             return Step::Stale;
         }
         match bounds {
-            // The metadata was put back in time. Its epochs are given again, so no part of the logs can be compared.
             Ok((start, _)) if log.latest_epoch > leader_epoch => {
-                self.cut_at(Cut::FullyAndStartAt(start.min(log.start)))
+                self.give_up_epochs(start, log, now)
             }
             Ok((_, end)) if end < log.end => self.cut(end, log),
             Ok((start, _)) if start > log.end => self.cut_at(Cut::FullyAndStartAt(start)),

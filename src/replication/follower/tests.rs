@@ -177,8 +177,6 @@ fn rule_divergence_offset_out_of_range_looks_up_leaders_log_bounds() {
         (log(0, 10, 4), (0, 8), Step::Truncate(Cut::To(Offset(8)))),
         (log(9, 10, 4), (0, 8), Step::Truncate(Cut::FullyAndStartAt(Offset(8)))),
         (log(0, 10, 4), (5, 30), Step::Pause),
-        (log(2, 10, 6), (5, 30), Step::Truncate(Cut::FullyAndStartAt(Offset(2)))),
-        (log(2, 10, 6), (0, 8), Step::Truncate(Cut::FullyAndStartAt(Offset(0)))),
     ];
     for (ours, (start, leader_end), expected) in table {
         let mut follower = FollowerState::new(LEADER, LeaderEpoch(5));
@@ -190,6 +188,22 @@ fn rule_divergence_offset_out_of_range_looks_up_leaders_log_bounds() {
         let stale = follower.clone().located(LeaderEpoch(4), bounds, ours, ms(0));
         assert_eq!(stale, Step::Stale, "an answer of another leader epoch");
         assert_eq!(follower.located(LeaderEpoch(5), bounds, ours, ms(0)), expected);
+    }
+}
+
+#[test]
+fn rule_reigns_follower_with_a_later_epoch_gives_its_log_up_unless_it_may_be_elected() {
+    let cuts = [Cut::To(Offset(10)), Cut::FullyAndStartAt(Offset(2))];
+    for is_eligible in [false, true] {
+        let (mut follower, ours) = (FollowerState::new(LEADER, LeaderEpoch(5)), log(2, 10, 6));
+        follower.is_eligible = is_eligible;
+        for (cut, now) in cuts.into_iter().zip([ms(0), ms(9_999)]) {
+            let params = follower.next_fetch(ours, now).expect("an ask");
+            follower.on_response(&params, error(ErrorCode::OffsetOutOfRange), ours, no_lookup, now);
+            let step = follower.located(LeaderEpoch(5), Ok((Offset(5), Offset(8))), ours, now);
+            assert_eq!(step, if is_eligible { Step::Pause } else { Step::Truncate(cut) });
+            follower.truncated(cut);
+        }
     }
 }
 

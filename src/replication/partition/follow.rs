@@ -297,8 +297,8 @@ impl Partition {
             ottla_types::reached!("replication: a follower truncates committed records");
             tracing::warn!(
                 partition = %self.topic_partition,
-                "the leader lacks the committed records from {offset} up to {high_watermark}: they are lost \
-                 to consumers. `ottla dump-log` reads them from the files that were set aside"
+                "the leader lacks committed records among those from {offset} up to {high_watermark}: they are \
+                 lost to consumers. `ottla dump-log` reads them from the files that were set aside"
             );
         }
         match cut {

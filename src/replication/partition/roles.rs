@@ -102,7 +102,7 @@ impl Partition {
             tracing::warn!(
                 partition = %self.topic_partition, %leader_epoch, %log_epoch,
                 "the log has a later leader epoch than the metadata, which may have lost changes: writes are \
-                 refused until the controller has raised the epoch"
+                 refused until the controller has compared the replicas' logs"
             );
         }
         let start = LeadershipStart {
@@ -143,6 +143,11 @@ impl Partition {
                 standing.role = Role::Follower(Mutex::new(state));
                 self.forget_remote();
             }
+        }
+        if let Role::Follower(state) = &standing.role {
+            let node = &self.node.node;
+            state.lock().is_eligible =
+                assignment.isr.contains(node) || assignment.elr.contains(node);
         }
         standing.partition_epoch = assignment.partition_epoch;
         standing.leader_epoch = assignment.leader_epoch;

@@ -55,14 +55,20 @@ fn unclean_recovery_waits_for_the_last_isr_and_elects_the_longest_log() {
 }
 
 #[test]
-fn rule_reigns_epoch_passes_that_of_the_leaders_log() {
+fn rule_reigns_log_with_a_later_epoch_has_the_logs_compared() {
     let mut world = World::of(3).with_topic();
-    let before = world.state();
-    for (node, reported, epoch) in [(1, 0, 0), (2, 7, 0), (1, 7, 1_007), (1, 7, 1_007)] {
-        report(&mut world, node, reported, 10);
-        assert_eq!(world.partition().leader_epoch, LeaderEpoch(epoch), "{node}, {reported}");
-        assert_eq!(world.state(), before);
+    world.set_isr(&[1, 2]);
+    let before = world.partition().clone();
+    report(&mut world, 1, 0, 10);
+    report(&mut world, 3, 7, 10);
+    assert_eq!(*world.partition(), before, "records may have been committed without broker 3");
+    report(&mut world, 2, 7, 20);
+    assert_eq!(world.state(), (-1, vec![], vec![], vec![1, 2]));
+    for (node, last_epoch, log_end) in [(1, 0, 10), (3, 7, 10), (2, 7, 20), (2, 7, 20)] {
+        report(&mut world, node, last_epoch, log_end);
     }
+    assert_eq!(world.state(), (2, vec![2], vec![], vec![]));
+    assert_eq!(world.partition().leader_epoch, LeaderEpoch(1_008));
 }
 
 #[test]
