@@ -95,7 +95,7 @@ fn update_eligible(before: &Partition, next: &mut Partition, change: &Change<'_>
         next.last_known_elr.clear();
         return;
     }
-    let held_all = |node: &NodeId| before.is_eligible(*node);
+    let held_all = |node: &NodeId| before.in_isr(*node) || before.elr.contains(node);
     let in_isr = |node: &NodeId| change.isr.contains(node);
     let lost = |node: &NodeId| change.unclean.contains(node);
     next.elr = before

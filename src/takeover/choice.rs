@@ -72,7 +72,7 @@ fn may_be_known(config: &BrokerConfig, image: Option<&Image>, log: &KafkaLog) ->
 
 fn missing(config: &BrokerConfig, image: &Image, chosen: &BTreeSet<TopicPartition>) -> Vec<String> {
     let node = config.node_id;
-    let own = image.partitions().filter(|(_, _, it)| it.is_eligible(node));
+    let own = image.partitions().filter(|(_, _, it)| it.in_isr(node) || it.elr.contains(&node));
     let names = own.map(|(topic, index, _)| TopicPartition::new(topic.name.clone(), index.0));
     names.filter(|name| !chosen.contains(name)).map(|name| name.to_string()).collect()
 }

@@ -181,7 +181,8 @@ def damaged_metadata_is_refused(folder: Path) -> None:
     expect_refusal(cluster, "snapshot|checkpoint")
     for snapshot in snapshots:
         snapshot.unlink()
-    expect_refusal(cluster, "snapshot")
+    # Kafka has not always rolled a segment by then.
+    expect_refusal(cluster, "snapshot" if any(metadata.glob("*.log")) else "none of its metadata")
 
 
 def from_zookeeper(folder: Path) -> None:
