@@ -14,6 +14,7 @@ use ottla_types::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition};
 
 use super::responses::ClientResponse;
 use super::writers::{Writers, Written};
+use crate::world::machine::Machine;
 
 /// The longest time that two leaders may answer at once after the earlier one is fenced: their
 /// clocks may differ a little.
@@ -35,8 +36,7 @@ pub struct Moment<'a> {
     pub now: Duration,
     pub server: &'a Arc<Server>,
     pub is_paused: bool,
-    /// True if files were taken from its machine.
-    pub has_lost_files: bool,
+    pub machine: &'a Machine,
     /// The newest metadata that any node has.
     pub newest: Option<&'a Image>,
 }
@@ -217,7 +217,9 @@ impl History {
             }
             (compared, found) = (known.compared, known.found);
             is_cut = ends.end < known.ends.end;
-        } else if log.recovery().lost_below_recovery_point && !moment.has_lost_files {
+        } else if log.recovery().lost_below_recovery_point
+            && !moment.machine.has_lost_files_in(log.path())
+        {
             return Err(format!("has lost what was on the disk: {:?}", log.recovery()));
         }
         if !ends.are_ordered() {

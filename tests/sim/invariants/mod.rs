@@ -190,7 +190,7 @@ impl Invariants {
         if let Some(processes) = &mut self.processes {
             processes.look(machine, server, newest)?;
         }
-        let (is_paused, has_lost_files) = (machine.pause.is_on(), machine.has_lost_files());
+        let is_paused = machine.pause.is_on();
         let unclean_topic = self.is_unclean.then_some(TOPIC);
         self.metadata.look(machine.id, &server.controller().metadata().image(), unclean_topic)?;
         for partition in server.replicas().map(|all| all.online()).unwrap_or_default() {
@@ -200,8 +200,7 @@ impl Invariants {
                 continue;
             }
             let history = self.histories.entry(key).or_insert_with(|| History::of(name.clone()));
-            let moment =
-                Moment { step: self.steps, now, server, is_paused, has_lost_files, newest };
+            let moment = Moment { step: self.steps, now, server, is_paused, machine, newest };
             let changed = history.look(machine.id, &partition, &moment);
             news.extend(changed.map_err(|what| format!("{name} {what}"))?);
         }

@@ -192,10 +192,13 @@ impl RoundTrips {
             return;
         };
         let name = TopicPartition::new(topic.name.clone(), index.0);
-        let epoch = |machine: &&Arc<Machine>| {
-            machine.server()?.replicas()?.partition(&name).ok()?.log().latest_epoch()
-        };
         let was_in_sync = |it: &&Arc<Machine>| partition.last_known_elr.contains(&NodeId(it.id));
+        // An epoch without records makes no other replica doubtful.
+        let epoch = |machine: &&Arc<Machine>| {
+            let log = machine.server()?.replicas()?.partition(&name).ok()?.log();
+            let written = log.epoch_at(log.log_end_offset().plus(-1));
+            if was_in_sync(machine) { log.latest_epoch() } else { written }
+        };
         let in_sync = self.machines.iter().filter(was_in_sync).filter_map(|it| epoch(&it)).max();
         let doubtful = self
             .machines

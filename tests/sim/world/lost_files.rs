@@ -7,8 +7,8 @@ use ottla_controller::METADATA_TOPIC;
 use ottla_storage::{Catalog, CatalogBatch, CatalogError, Disk, MemoryCatalog, OpenMode};
 use ottla_types::random::mix;
 
-/// Damages the log that `chosen` selects, and says how. Leaves the disk alone for a quarter of the numbers.
-pub fn take(disk: &dyn Disk, chosen: u64) -> io::Result<Option<String>> {
+/// Damages the log that `chosen` selects, and returns its folder and what happened. Leaves the disk alone for a quarter of the numbers.
+pub fn take(disk: &dyn Disk, chosen: u64) -> io::Result<Option<(PathBuf, String)>> {
     let data = Path::new("/data");
     let mut segments: Vec<PathBuf> = Vec::new();
     for folder in disk.list(data)? {
@@ -42,7 +42,7 @@ pub fn take(disk: &dyn Disk, chosen: u64) -> io::Result<Option<String>> {
         }
         _ => return Ok(None),
     };
-    Ok(Some(what))
+    Ok(Some((folder.to_owned(), what)))
 }
 
 /// Makes the values of all logs unreadable. Their keys begin with L.

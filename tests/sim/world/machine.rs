@@ -70,6 +70,8 @@ struct State {
     is_upgraded: bool,
     keeps_files_open: bool,
     has_lost_files: bool,
+    /// The folders from which files were taken.
+    damaged_folders: Vec<PathBuf>,
     server: Weak<Server>,
     store: Option<Arc<dyn ObjectStore>>,
 }
@@ -243,7 +245,10 @@ impl Machine {
         let mut state = self.state.lock();
         state.has_lost_files = true;
         match lost_files::take(&state.disk, chosen)? {
-            Some(what) => Ok(what),
+            Some((folder, what)) => {
+                state.damaged_folders.push(folder);
+                Ok(what)
+            }
             None if mix(chosen).is_multiple_of(2) => {
                 state.catalogs.clear();
                 Ok("the catalog is gone".to_owned())
@@ -257,6 +262,10 @@ impl Machine {
                 Ok("the catalog is damaged".to_owned())
             }
         }
+    }
+
+    pub fn has_lost_files_in(&self, folder: &Path) -> bool {
+        self.state.lock().damaged_folders.iter().any(|it| it == folder)
     }
 
     pub fn has_lost_files(&self) -> bool {
