@@ -87,9 +87,10 @@ impl Partition {
         self.isr.contains(&node)
     }
 
-    /// True if the replica is known to have everything committed.
-    pub fn is_eligible(&self, node: NodeId) -> bool {
-        self.in_isr(node) || self.elr.contains(&node)
+    /// The replicas without which nothing has been committed: the ISR, the ELR and the last known ELR.
+    pub fn last_in_sync(&self) -> impl Iterator<Item = NodeId> {
+        let sets = [&self.isr, &self.elr, &self.last_known_elr];
+        self.replicas.iter().copied().filter(move |node| sets.iter().any(|it| it.contains(node)))
     }
 
     pub fn directory_of(&self, node: NodeId) -> Option<DirectoryId> {

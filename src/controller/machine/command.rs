@@ -92,7 +92,7 @@ pub enum Command {
         broker_epoch: BrokerEpoch,
     },
     /// A broker reports where its logs of lost partitions end (see [`super::awaits_log_end`]), and those that
-    /// may be elected and have a later epoch than the metadata. Answer: Done.
+    /// were last in sync and have a later epoch than the metadata. Answer: Done.
     ReportLogEnds {
         node_id: NodeId,
         /// The broker's registration.

@@ -43,7 +43,9 @@ pub(super) fn report(
         let is_its_log = partition.directory_of(node) == Some(log.directory)
             || lacks_directory(situation.image, partition, node);
         let index = log.partition;
-        if is_its_log && partition.is_eligible(node) && log.last_epoch > partition.leader_epoch {
+        let is_ahead = log.last_epoch > partition.leader_epoch
+            && partition.last_in_sync().any(|it| it == node);
+        if is_ahead && is_its_log && !partition.is_lost() {
             let next = to_be_compared(partition, log.last_epoch);
             draft.push_partition(topic, index, next, Cause::Registered(node));
         }
@@ -61,14 +63,11 @@ pub(super) fn report(
 
 /// Returns the partition as lost: the metadata lacks changes up to `log_epoch`, so its ISR proves nothing.
 fn to_be_compared(partition: &Partition, log_epoch: LeaderEpoch) -> Partition {
-    let sets = [&partition.isr, &partition.elr, &partition.last_known_elr];
-    let mut awaited = partition.replicas.clone();
-    awaited.retain(|node| sets.iter().any(|set| set.contains(node)));
     Partition {
         leader: None,
         isr: Vec::new(),
         elr: Vec::new(),
-        last_known_elr: awaited,
+        last_known_elr: partition.last_in_sync().collect(),
         leader_epoch: LeaderEpoch(log_epoch.0.saturating_add(EPOCH_ROOM)),
         partition_epoch: partition.partition_epoch.next(),
         ..partition.clone()

@@ -6,6 +6,7 @@
 //!
 //! It also reports a log with a later epoch than the metadata's, which would refuse all writes (rule `reigns`).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,7 +51,8 @@ impl LogEndReports {
         let mut explain_at = None;
         // Only a log of an earlier run can be ahead of the metadata.
         let at_start = self.directories.iter().flat_map(|directory| directory.logs());
-        let mut unchecked: Vec<_> = at_start.map(|log| log.topic_partition().clone()).collect();
+        let mut unchecked: BTreeSet<_> =
+            at_start.map(|log| log.topic_partition().clone()).collect();
         loop {
             versions.borrow_and_update();
             let image = self.metadata.image();
@@ -82,23 +84,30 @@ impl LogEndReports {
         }
     }
 
-    /// Returns the eligible logs that are ahead of the metadata. Drops from `unchecked` those that are not ahead.
-    fn ahead(&self, image: &Image, unchecked: &mut Vec<TopicPartition>) -> Vec<LogEnd> {
+    /// Returns the logs that are ahead of the metadata and were last in sync. Drops those that are not ahead from `unchecked`.
+    fn ahead(&self, image: &Image, unchecked: &mut BTreeSet<TopicPartition>) -> Vec<LogEnd> {
         let mut ahead = Vec::new();
         unchecked.retain(|name| {
-            let mut logs = self.directories.iter().filter_map(|it| Some((it, it.log(name)?)));
-            let Some((directory, log)) = logs.next() else { return false };
-            let Some(last_epoch) = log.latest_epoch() else { return false };
-            let (topic_id, partition) = (log.topic_id(), name.partition);
+            let (topic, partition) = (image.topic(&name.topic), name.partition);
             // The metadata may still be catching up.
-            let Some(known) = image.topic_by_id(topic_id).and_then(|it| it.partition(partition))
+            let Some((topic, known)) = topic.and_then(|it| Some((it, it.partition(partition)?)))
             else {
                 return true;
             };
-            let is_ahead = last_epoch > known.leader_epoch;
-            if is_ahead && known.is_eligible(self.node_id) {
-                let (directory, log_end) = (directory.directory_id(), log.log_end_offset());
-                ahead.push(LogEnd { topic_id, partition, directory, last_epoch, log_end });
+            let mut logs = self
+                .directories
+                .iter()
+                .filter_map(|directory| {
+                    let log = directory.log(name).filter(|log| log.topic_id() == topic.id)?;
+                    let last_epoch = log.latest_epoch().filter(|it| *it > known.leader_epoch)?;
+                    let (directory, log_end) = (directory.directory_id(), log.log_end_offset());
+                    Some(LogEnd { topic_id: topic.id, partition, directory, last_epoch, log_end })
+                })
+                .peekable();
+            let is_ahead = logs.peek().is_some();
+            if !known.is_lost() && known.last_in_sync().any(|it| it == self.node_id) {
+                ahead
+                    .extend(logs.find(|it| known.directory_of(self.node_id) == Some(it.directory)));
             }
             is_ahead
         });

@@ -113,7 +113,7 @@ pub struct FollowerState {
     /// That of the last response.
     leader_high_watermark: Option<Offset>,
     has_caught_up: bool,
-    /// True if it is in the ISR or the ELR.
+    /// True if it is in the ISR, the ELR or the last known ELR.
     pub(crate) is_eligible: bool,
     has_cut_empty_epochs: bool,
 }

@@ -20,6 +20,7 @@ use ottla_types::{ErrorCode, NodeId};
 pub(crate) struct Registration {
     assignment: Assignment,
     leader: Option<NodeId>,
+    last_in_sync: Vec<NodeId>,
 }
 
 impl Registration {
@@ -35,6 +36,7 @@ impl Registration {
                 partition_epoch: partition.partition_epoch,
             },
             leader: partition.leader,
+            last_in_sync: partition.last_in_sync().collect(),
         }
     }
 }
@@ -145,9 +147,7 @@ impl Partition {
             }
         }
         if let Role::Follower(state) = &standing.role {
-            let node = &self.node.node;
-            state.lock().is_eligible =
-                assignment.isr.contains(node) || assignment.elr.contains(node);
+            state.lock().is_eligible = registration.last_in_sync.contains(&self.node.node);
         }
         standing.partition_epoch = assignment.partition_epoch;
         standing.leader_epoch = assignment.leader_epoch;
