@@ -13,7 +13,7 @@ use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 
 use ottla_config::{CleanerConfig, LiveConfig};
-use ottla_log::{CleanError, Cleaned, Cleaning, Log, PassLimits, ReadError, StorageError};
+use ottla_log::{CleanError, Cleaned, Cleaning, Log, PassLimits, StorageError};
 use ottla_replication::Replicas;
 use ottla_storage::{Offload, OffloadError, offload};
 use ottla_types::{Clock, Monotonic, Random, RateLimiter, TopicPartition};
@@ -237,13 +237,12 @@ impl Cleaner {
     }
 }
 
-/// A full disk may soon have room again, and damage is soon repaired.
+/// A disk may soon work again, and damage is soon repaired. Other failures are faults that would come again.
 fn pause_after(error: &PassError, backoff: Duration) -> Duration {
     match error {
-        PassError::Clean(
-            CleanError::Storage(StorageError::DiskFull(_))
-            | CleanError::Read(ReadError::Corrupt { .. }),
-        ) => backoff.saturating_mul(BACKOFFS_AFTER_TROUBLE).min(PAUSE_AFTER_FAILURE),
+        PassError::Clean(CleanError::Storage(_) | CleanError::Read(_)) => {
+            backoff.saturating_mul(BACKOFFS_AFTER_TROUBLE).min(PAUSE_AFTER_FAILURE)
+        }
         PassError::Clean(_) | PassError::Job(_) | PassError::SwitchedOff => PAUSE_AFTER_FAILURE,
     }
 }
@@ -272,10 +271,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn compaction_is_tried_again_sooner_after_a_full_disk_than_after_other_failures() {
+    fn compaction_is_tried_again_sooner_after_a_disk_error_than_after_other_failures() {
         let pause =
             |error| pause_after(&PassError::Clean(error), Duration::from_secs(15)).as_secs();
         assert_eq!(pause(StorageError::DiskFull("/data".into()).into()), 60);
+        let (action, path, source) = ("sync", "/data".into(), std::io::Error::other("once"));
+        assert_eq!(pause(StorageError::Io { action, path, source }.into()), 60);
         assert_eq!(pause(CleanError::Unfit(String::new())), 600);
     }
 
