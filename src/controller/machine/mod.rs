@@ -78,10 +78,8 @@ pub use reply::{
     AlteredConfig, AlteredPartition, ControllerRefusal, CreatedPartitions, CreatedTopic,
     DeletedTopic, ElectedLeader, ReassignedPartition, Reply, TopicSummary,
 };
+use situation::PRODUCER_ID_BLOCK;
 pub use situation::{Liveness, LogEnds, Members, Note, Options, ReportedLogEnd, Situation};
-
-/// Number of producer ids that a broker gets at once.
-const PRODUCER_ID_BLOCK: i32 = 1_000;
 
 /// Decides one command. Changes nothing itself: the shell commits the records, applies them and the
 /// notes, and only then answers.

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::machine::PRODUCER_ID_BLOCK;
 use crate::machine::command::LogEnd;
 use ottla_metadata::{FeatureRange, Image};
 use ottla_types::machine::Now;
@@ -11,6 +10,9 @@ use ottla_types::{
     BrokerEpoch, LeaderEpoch, Monotonic, NodeId, Offset, PartitionId, ProducerId, TopicId,
     TopicIdPartition,
 };
+
+/// Number of producer ids that a broker gets at once.
+pub(super) const PRODUCER_ID_BLOCK: i32 = 1_000;
 
 /// So many blocks of producer ids make a clash unlikely, and leave room for millions of failovers below 2^53.
 const MAX_SKIPPED_BLOCKS: u64 = 1 << 22;
