@@ -237,7 +237,8 @@ impl Machine {
     /// Puts the disks back to where they were when `snapshot` was copied from them.
     pub fn restore(&self, snapshot: Machine) {
         let (mut state, snapshot) = (self.state.lock(), snapshot.state.into_inner());
-        (state.disk, state.catalogs) = (snapshot.disk, snapshot.catalogs);
+        // A snapshot has no page cache. Bytes whose sync had failed must not be readable, and yet missing on the device.
+        (state.disk, state.catalogs) = (snapshot.disk.crash(self.seed), snapshot.catalogs);
     }
 
     /// Takes the catalog, or some of a partition's files, while nothing runs. `chosen` selects what. Returns what has happened.
