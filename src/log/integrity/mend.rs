@@ -1,25 +1,26 @@
 //! Mends a segment: sound batches are copied from it, damaged ones come from another replica, and
 //! the copy takes its place. The segments of a compacted log are copied entirely from the other
 //! replica: its cleaner may have been ahead of ours or behind, and parts of the two do not fit
-//! together.
+//! together. The copy is compacted again, and is made to agree with the aborted transactions that this log knows.
 //!
 //! A batch is refused if it was not committed, if its epoch is not the one that this log knows for
 //! its offset, or if it does not fit between its neighbours. After a crash the old segment or the
 //! new one is in place (see `replace`).
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use crate::error::MendError;
 use crate::integrity::finding::Finding;
 use crate::integrity::verify::SegmentCheck;
 use crate::known::epochs::EpochHistory;
+use crate::known::transactions::AbortedTransaction;
 use crate::partition_log::Log;
 use crate::replace::ReplacementFile;
-use crate::segment::Segment;
 use crate::segment::scan::Headers;
+use crate::segment::{ReadMode, Segment};
 use ottla_record::{Batch, BatchBuilder, BatchHeader, RecordError};
-use ottla_types::{LeaderEpoch, Offset};
+use ottla_types::{LeaderEpoch, Offset, ProducerId};
 
 /// The next step of a mending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,6 +54,10 @@ pub struct Mending {
     /// The offset after the last batch of the new file.
     written: Offset,
     copies_whole: bool,
+    /// This log's aborted transactions with records here, by their markers. One leaves when its marker is copied.
+    aborted: BTreeMap<Offset, AbortedTransaction>,
+    /// The first offsets of the other replica's aborted transactions whose markers have not come yet.
+    aborted_there: BTreeSet<(ProducerId, Offset)>,
     filled_bytes: u64,
 }
 
@@ -84,17 +89,25 @@ impl Mending {
             return Err(MendError::NotYet("the segment is not checkpointed"));
         }
         let file = ReplacementFile::begin(log, segment.base_offset())?.as_of(check.cuts());
+        let log_start = log.local_log_start_offset();
+        let (from, to) = (segment.base_offset().max(log_start), segment.next_offset());
+        let aborted = match copies_whole {
+            true => log.aborted_transactions(ReadMode::Blocking, from, to)?,
+            false => Vec::new(),
+        };
         Ok(Mending {
             log: Arc::clone(log),
             segment: Arc::clone(segment),
             file,
             damaged,
             epochs: log.epochs.read().clone(),
-            log_start: log.local_log_start_offset(),
+            log_start,
             position: 0,
             next: segment.base_offset(),
             written: segment.base_offset(),
             copies_whole,
+            aborted: aborted.into_iter().map(|it| (it.last_offset, it)).collect(),
+            aborted_there: BTreeSet::new(),
             filled_bytes: 0,
         })
     }
@@ -135,6 +148,30 @@ impl Mending {
         Ok(())
     }
 
+    /// True if the log is compacted. The other replica must then name its aborted transactions.
+    pub fn copies_whole(&self) -> bool {
+        self.copies_whole
+    }
+
+    /// Notes the aborted transactions among the batches that come next, each with its first offset.
+    pub fn note_aborted(&mut self, aborted: impl IntoIterator<Item = (ProducerId, Offset)>) {
+        self.aborted_there = aborted.into_iter().collect();
+    }
+
+    /// Passes a batch. Returns true if it was aborted, and this log has forgotten that with the records.
+    fn is_forgotten(&mut self, header: &BatchHeader) -> bool {
+        let (id, offset) = (header.producer_id, header.base_offset);
+        let begun = (id, Offset(i64::MIN))..=(id, offset);
+        let Some(&there) = self.aborted_there.range(begun).next() else { return false };
+        if header.is_control() {
+            self.aborted_there.remove(&there);
+            return false;
+        }
+        let mut ending_later = self.aborted.range(offset..).map(|(_, aborted)| aborted);
+        header.is_transactional()
+            && !ending_later.any(|it| it.producer_id == id && it.first_offset <= offset)
+    }
+
     /// Takes a batch for the range that [`Self::advance`] reported as missing.
     ///
     /// # Errors
@@ -163,8 +200,15 @@ impl Mending {
             Some(known) if known == epoch => {}
             known => return unfit(format!("leader epoch {epoch}, and not {known:?}")),
         }
-        self.file.append(&batch.bytes, header)?;
         self.next = next;
+        if self.is_forgotten(header) {
+            ottla_types::reached!("log: a repair leaves out aborted records");
+            return Ok(());
+        }
+        self.file.append(&batch.bytes, header)?;
+        if header.record_count > 0 {
+            self.aborted.remove(&base);
+        }
         self.written = next;
         self.filled_bytes += batch.bytes.len() as u64;
         Ok(())
@@ -191,6 +235,11 @@ impl Mending {
         let (base, end) = (self.segment.base_offset(), self.segment.next_offset());
         if self.copies_whole && self.written < end {
             self.reach_to(end.plus(-1))?;
+        }
+        if self.copies_whole {
+            // Without its marker, a transaction would hide its producer's later records.
+            self.file.forget_aborted(self.aborted.range(..end).map(|(_, it)| *it).collect());
+            self.file.is_uncompacted = true;
         }
         self.log.replace_segments(&[self.segment], self.file)?;
         self.log.note_damage(base, &[]);

@@ -47,6 +47,8 @@ pub struct ReplacementFile {
     /// True while the file has the name with which it was created.
     is_cleaned: bool,
     gone: Vec<AbortedTransaction>,
+    /// True if it may have records that later ones supersede. They would outlive a tombstone in the compacted part.
+    pub(crate) is_uncompacted: bool,
 }
 
 /// The result of a replacement.
@@ -97,6 +99,7 @@ impl ReplacementFile {
             next_offset: base_offset,
             is_cleaned: true,
             gone: Vec::new(),
+            is_uncompacted: false,
         })
     }
 
@@ -222,6 +225,9 @@ impl Log {
         // A checkpoint that noted the old segments must not store them after this.
         self.cuts.fetch_add(1, Ordering::AcqRel);
         let segment = Arc::clone(&new.segment);
+        if new.is_uncompacted {
+            self.ends.compacted.fetch_min(segment.base_offset().0, Ordering::AcqRel);
+        }
         self.decide(old, &segment, &new.gone)?;
         let moved = self.move_files(old, &new);
         moved.map_err(|error| self.poison_always(error))?;
@@ -313,6 +319,7 @@ impl Log {
             let same = Offset(self.ends.stored_recovery_point.load(Ordering::Acquire));
             stored::put_progress(batch, self, forgotten, same);
             let id = self.topic_id_partition();
+            stored::put_compacted(batch, id, Offset(self.ends.compacted.load(Ordering::Acquire)));
             stored::put_swap(batch, id, new.base_offset(), new.next_offset());
         })?;
         new.note_stored(&point);

@@ -65,12 +65,12 @@ pub fn pass(
     panic!("a pass over {} does not end", log.topic_partition());
 }
 
-fn compact(world: &World, log: &Arc<Log>) -> Cleaned {
+pub fn compact(world: &World, log: &Arc<Log>) -> Cleaned {
     pass(log, LIMITS, world.clock.wall(), 1_000).unwrap().expect("something is dirty")
 }
 
 /// The records in the log, as `offset:key=value`.
-fn content(log: &Log) -> Vec<String> {
+pub fn content(log: &Log) -> Vec<String> {
     let text = |bytes: Option<Bytes>| match bytes {
         Some(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
         None => "-".to_owned(),
@@ -79,7 +79,7 @@ fn content(log: &Log) -> Vec<String> {
     records.map(|r| format!("{}:{}={}", r.offset, text(r.key), text(r.value))).collect()
 }
 
-fn write(world: &World, log: &Log, records: &[(&str, Option<&str>)]) {
+pub fn write(world: &World, log: &Log, records: &[(&str, Option<&str>)]) {
     for (key, value) in records {
         append(log, keyed(key, *value, world.clock.wall()), AppendOrigin::Client);
     }

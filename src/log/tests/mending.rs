@@ -4,13 +4,14 @@ use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::compacting::{append, compact, compacted, compacted_log, content, write};
 use super::world::*;
 use crate::segment::file_name;
 use crate::{AppendOrigin, Log, LogDirectory, MendError, MendStep, Mending};
-use ottla_record::{Batch, HEADER_BYTES, batches};
+use ottla_record::{Batch, BatchBuilder, EndTransactionMarker, HEADER_BYTES, batches};
 use ottla_storage::{Disk, OpenMode, Operation};
 use ottla_topic_config::TopicConfig;
-use ottla_types::Offset;
+use ottla_types::{Clock, LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
 struct Damaged {
     directory: Arc<LogDirectory>,
@@ -123,4 +124,62 @@ fn mending_waits_for_commit_and_checkpoint() {
     assert_eq!(damaged.log.segment_count(), segments + 1, "it is closed");
     damaged.directory.checkpoint_blocking().unwrap();
     assert!(Mending::begin(&check).is_ok());
+}
+
+/// A replica of a compacted log with a deleted key and an aborted transaction, which is compacted so many times.
+fn compacted_replica(passes: usize) -> (World, Arc<LogDirectory>, Arc<Log>) {
+    let world = World::new();
+    let (directory, log) = compacted_log(&world);
+    let (id, epoch, now) = (ProducerId(7), ProducerEpoch(0), world.clock.wall());
+    write(&world, &log, &[("deleted", Some("1")), ("deleted", None)]);
+    for (sequence, (key, committed)) in (0..).zip([("aborted", false), ("committed", true)]) {
+        let mut builder =
+            BatchBuilder::new(Offset::ZERO).producer(id, epoch, sequence).transactional();
+        builder.push(now, Some(key.as_bytes()), Some(b"1"), &[]).unwrap();
+        append(&log, builder.build().unwrap(), in_transaction(&log, id.0));
+        write(&world, &log, &[(&format!("within-{sequence}"), Some("1"))]);
+        let marker = EndTransactionMarker { committed, coordinator_epoch: LeaderEpoch(0) };
+        append(&log, marker.batch(now, id, epoch).unwrap(), AppendOrigin::Coordinator);
+    }
+    for pass in 0..4 {
+        write(&world, &log, &[("busy", Some("1"))]);
+        settle(&directory, &log);
+        if pass < passes {
+            compact(&world, &log);
+            world.clock.advance(compacted().delete_retention);
+        }
+    }
+    (world, directory, log)
+}
+
+#[test]
+fn compacted_log_that_is_mended_from_any_replica_shows_only_committed_and_latest_records() {
+    for (ours, theirs) in (0..=4).flat_map(|ours| (0..=4).map(move |theirs| (ours, theirs))) {
+        let ((world, directory, log), source) =
+            (compacted_replica(ours), compacted_replica(theirs));
+        let end = log.log_end_offset();
+        let given = source.2.read(Offset::ZERO, end, 1 << 20, true).unwrap().records;
+        for segment in log.sealed_segments() {
+            let mut check = log.verify_segment(segment.base_offset()).unwrap();
+            while check.step(300) > 0 {}
+            let mut mending = Mending::begin(&check).unwrap();
+            let (from, to) = (segment.base_offset(), segment.next_offset());
+            let aborted = aborted_between(&source.2, from, end);
+            mending.note_aborted(aborted.iter().map(|it| (it.producer_id, it.first_offset)));
+            let all = batches(&given).map(Result::unwrap);
+            for batch in all.filter(|it| (from..to).contains(&it.header.base_offset)) {
+                mending.fill(&batch).unwrap();
+            }
+            mending.finish().unwrap();
+        }
+        for _ in 0..2 {
+            write(&world, &log, &[("busy", Some("1"))]);
+            settle(&directory, &log);
+            compact(&world, &log);
+            world.clock.advance(compacted().delete_retention);
+        }
+        let mut left = content(&log);
+        left.retain(|it| ["deleted", "aborted", "committed"].iter().any(|key| it.contains(key)));
+        assert_eq!(left, ["5:committed=1"], "{ours} passes here, {theirs} there");
+    }
 }

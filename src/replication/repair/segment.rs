@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::outcome::MendOutcome;
 use super::source::Source;
 use super::{Repairer, Trusted, range};
-use crate::partition::Partition;
+use crate::partition::{Isolation, Partition};
 use ottla_log::{MendError, MendStep, Mending, SegmentCheck};
 use ottla_record::batches;
 use ottla_storage::{OffloadError, offload};
@@ -199,11 +199,22 @@ impl Repairer {
     ) -> Result<(Mending, Offset, Option<String>), Failure> {
         let leader_epoch = partition.current_leader().leader_epoch;
         let mut missing = from;
+        // Only such a fetch names the aborted transactions.
+        let mut isolation = match mending.copies_whole() {
+            true => Isolation::ReadCommitted,
+            false => Isolation::ReadUncommitted,
+        };
         while missing < to {
-            let given = match source.fetch(partition, leader_epoch, missing).await {
+            let given = match source.fetch(partition, leader_epoch, missing, isolation).await {
                 Ok(given) => given,
                 Err(error) => return Ok((mending, missing, Some(error.to_string()))),
             };
+            if isolation == Isolation::ReadCommitted && given.records.is_empty() {
+                // No replica has compacted what lies behind an open transaction.
+                isolation = Isolation::ReadUncommitted;
+                continue;
+            }
+            mending.note_aborted(given.aborted);
             let knows_all = given.high_watermark >= to;
             let (back, taken) = offload(partition.log().offload(), move || {
                 let taken = take(&mut mending, given.records, missing, to, knows_all);

@@ -8,11 +8,11 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::fetcher::Peers;
-use crate::partition::Partition;
+use crate::partition::{Isolation, Partition};
 use ottla_net::client::{ClientError, ClientOptions, Connection};
 use ottla_protocol::Str;
 use ottla_protocol::messages::fetch::{self, FetchRequest, FetchTopic};
-use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
+use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset, ProducerId};
 
 /// The first version in which a follower answers.
 const OLDEST_FETCH: i16 = 12;
@@ -45,6 +45,8 @@ pub(super) struct CommittedBatches {
     pub(super) records: Bytes,
     /// Everything below this offset is committed there.
     pub(super) high_watermark: Offset,
+    /// With [`Isolation::ReadCommitted`]: the aborted transactions among the batches, with their first offsets.
+    pub(super) aborted: Vec<(ProducerId, Offset)>,
 }
 
 /// A connection to another replica.
@@ -76,6 +78,7 @@ impl Source {
         partition: &Partition,
         leader_epoch: LeaderEpoch,
         from: Offset,
+        isolation: Isolation,
     ) -> Result<CommittedBatches, SourceError> {
         let entry = fetch::FetchPartition {
             partition: partition.topic_partition().partition.0,
@@ -90,6 +93,7 @@ impl Source {
             replica_id: -1,
             max_wait_ms: i32::try_from(WAIT.as_millis()).unwrap_or(i32::MAX),
             min_bytes: 1,
+            isolation_level: i8::from(isolation == Isolation::ReadCommitted),
             max_bytes: FETCH_BYTES,
             // Consumers do not send a cluster id. With one, batches without records are sent too.
             cluster_id: Some(Str::default()),
@@ -109,9 +113,13 @@ impl Source {
             .find(|data| data.partition_index == index)
             .ok_or(SourceError::NoAnswer)?;
         refuse(data.error_code)?;
+        let aborted = data.aborted_transactions.into_iter().flatten();
         Ok(CommittedBatches {
             records: data.records.unwrap_or_default().held,
             high_watermark: Offset(data.high_watermark),
+            aborted: aborted
+                .map(|it| (ProducerId(it.producer_id), Offset(it.first_offset)))
+                .collect(),
         })
     }
 }
