@@ -10,14 +10,15 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use crate::error::MendError;
+use crate::error::{MendError, ReadError};
 use crate::integrity::finding::Finding;
 use crate::integrity::verify::SegmentCheck;
+use crate::known::applied::end_of_transaction;
 use crate::known::epochs::EpochHistory;
 use crate::known::transactions::AbortedTransaction;
 use crate::partition_log::Log;
 use crate::replace::ReplacementFile;
-use crate::segment::scan::Headers;
+use crate::segment::scan::{Headers, Located};
 use crate::segment::{ReadMode, Segment};
 use ottla_record::{Batch, BatchBuilder, BatchHeader, RecordError};
 use ottla_types::{LeaderEpoch, Offset, ProducerId};
@@ -58,6 +59,8 @@ pub struct Mending {
     aborted: BTreeMap<Offset, AbortedTransaction>,
     /// The first offsets of the other replica's aborted transactions whose markers have not come yet.
     aborted_there: BTreeSet<(ProducerId, Offset)>,
+    /// Those of ours whose markers are in neither file.
+    gone: Vec<AbortedTransaction>,
     filled_bytes: u64,
 }
 
@@ -108,6 +111,7 @@ impl Mending {
             copies_whole,
             aborted: aborted.into_iter().map(|it| (it.last_offset, it)).collect(),
             aborted_there: BTreeSet::new(),
+            gone: Vec::new(),
             filled_bytes: 0,
         })
     }
@@ -159,17 +163,42 @@ impl Mending {
     }
 
     /// Passes a batch. Returns true if it was aborted, and this log has forgotten that with the records.
-    fn is_forgotten(&mut self, header: &BatchHeader) -> bool {
-        let (id, offset) = (header.producer_id, header.base_offset);
+    fn is_forgotten(&mut self, batch: &Batch) -> Result<bool, MendError> {
+        let (id, offset) = (batch.header.producer_id, batch.header.base_offset);
         let begun = (id, Offset(i64::MIN))..=(id, offset);
-        let Some(&there) = self.aborted_there.range(begun).next() else { return false };
-        if header.is_control() {
+        let Some(&there) = self.aborted_there.range(begun).next() else { return Ok(false) };
+        if batch.header.is_control() {
             self.aborted_there.remove(&there);
-            return false;
+            // A repair by 0.3.0 could lose an abort marker.
+            if end_of_transaction(batch).is_some_and(|marker| marker.committed) {
+                let reason =
+                    format!("the transaction that commits at {offset} is listed as aborted");
+                return Err(MendError::Unfit(reason));
+            }
+            return Ok(false);
         }
         let mut ending_later = self.aborted.range(offset..).map(|(_, aborted)| aborted);
-        header.is_transactional()
-            && !ending_later.any(|it| it.producer_id == id && it.first_offset <= offset)
+        let is_known = ending_later.any(|it| it.producer_id == id && it.first_offset <= offset);
+        Ok(batch.header.is_transactional() && !is_known)
+    }
+
+    /// Copies our abort markers below `offset`, which the other replica has removed. Without its marker a transaction
+    /// would hide its producer's later records. One whose marker is damaged is forgotten: that segment is replaced last.
+    fn keep_markers_below(&mut self, offset: Offset) -> Result<(), MendError> {
+        while let Some(entry) = self.aborted.first_entry().filter(|it| *it.key() < offset) {
+            let (at, aborted) = entry.remove_entry();
+            let found = self.segment.headers_from(at, ReadMode::Blocking).next().transpose();
+            let read = |it: Located| self.segment.batch_at(it.position, &it.header);
+            match found.and_then(|found| found.map(read).transpose()) {
+                Ok(Some(marker)) if marker.header.base_offset == at && self.written <= at => {
+                    self.file.append(&marker.bytes, &marker.header)?;
+                    self.written = at.plus(1);
+                }
+                Ok(_) | Err(ReadError::Corrupt { .. }) => self.gone.push(aborted),
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(())
     }
 
     /// Takes a batch for the range that [`Self::advance`] reported as missing.
@@ -201,14 +230,17 @@ impl Mending {
             known => return unfit(format!("leader epoch {epoch}, and not {known:?}")),
         }
         self.next = next;
-        if self.is_forgotten(header) {
+        if self.is_forgotten(batch)? {
             ottla_types::reached!("log: a repair leaves out aborted records");
             return Ok(());
         }
-        self.file.append(&batch.bytes, header)?;
-        if header.record_count > 0 {
-            self.aborted.remove(&base);
+        self.keep_markers_below(base)?;
+        if header.record_count == 0 && self.aborted.contains_key(&base) {
+            // Our marker takes the place of this empty batch.
+            return Ok(());
         }
+        self.aborted.remove(&base);
+        self.file.append(&batch.bytes, header)?;
         self.written = next;
         self.filled_bytes += batch.bytes.len() as u64;
         Ok(())
@@ -233,14 +265,12 @@ impl Mending {
     /// other replicas.
     pub fn finish(mut self) -> Result<u64, MendError> {
         let (base, end) = (self.segment.base_offset(), self.segment.next_offset());
+        self.keep_markers_below(end)?;
         if self.copies_whole && self.written < end {
             self.reach_to(end.plus(-1))?;
         }
-        if self.copies_whole {
-            // Without its marker, a transaction would hide its producer's later records.
-            self.file.forget_aborted(self.aborted.range(..end).map(|(_, it)| *it).collect());
-            self.file.is_uncompacted = true;
-        }
+        self.file.forget_aborted(self.gone);
+        self.file.is_uncompacted = self.copies_whole;
         self.log.replace_segments(&[self.segment], self.file)?;
         self.log.note_damage(base, &[]);
         Ok(self.filled_bytes)

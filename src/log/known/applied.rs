@@ -78,7 +78,7 @@ fn of_producer(header: &BatchHeader, marker: EndTransactionMarker) -> ProducerMa
 
 /// Returns the marker in a control batch; `None` for control records of other kinds, which say
 /// nothing about producers.
-fn end_of_transaction(batch: &Batch) -> Option<EndTransactionMarker> {
+pub(crate) fn end_of_transaction(batch: &Batch) -> Option<EndTransactionMarker> {
     let records = batch.records().ok()?;
     EndTransactionMarker::of(records.first()?).ok().flatten()
 }

@@ -98,8 +98,8 @@ impl Repairer {
         damaged: Offset,
         source: NodeId,
     ) -> Result<u64, Failure> {
-        let mut bases = partition.log().segments_to_verify();
-        bases.pop();
+        let sealed = partition.log().sealed_segments().into_iter().filter(|it| it.size_bytes() > 0);
+        let mut bases: Vec<Offset> = sealed.map(|it| it.base_offset()).collect();
         bases.retain(|base| *base != damaged);
         bases.push(damaged);
         let mut fetched_bytes = 0;
@@ -199,21 +199,17 @@ impl Repairer {
     ) -> Result<(Mending, Offset, Option<String>), Failure> {
         let leader_epoch = partition.current_leader().leader_epoch;
         let mut missing = from;
-        // Only such a fetch names the aborted transactions.
-        let mut isolation = match mending.copies_whole() {
-            true => Isolation::ReadCommitted,
-            false => Isolation::ReadUncommitted,
-        };
         while missing < to {
+            // Only such a fetch names the aborted transactions. We have forgotten none behind an open one.
+            let is_stable = missing < partition.log().last_stable_offset();
+            let isolation = match is_stable && mending.copies_whole() {
+                true => Isolation::ReadCommitted,
+                false => Isolation::ReadUncommitted,
+            };
             let given = match source.fetch(partition, leader_epoch, missing, isolation).await {
                 Ok(given) => given,
                 Err(error) => return Ok((mending, missing, Some(error.to_string()))),
             };
-            if isolation == Isolation::ReadCommitted && given.records.is_empty() {
-                // No replica has compacted what lies behind an open transaction.
-                isolation = Isolation::ReadUncommitted;
-                continue;
-            }
             mending.note_aborted(given.aborted);
             let knows_all = given.high_watermark >= to;
             let (back, taken) = offload(partition.log().offload(), move || {
