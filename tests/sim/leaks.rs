@@ -112,7 +112,9 @@ fn topics(image: &Image) -> Vec<String> {
 /// True for the folder of a partition, also while it is being removed.
 fn is_of_a_user(name: &str) -> bool {
     let is_numbered = |part: &str| part.starts_with(|first: char| first.is_ascii_digit());
-    !is_internal(name) && !name.starts_with("catalog") && name.split('-').skip(1).any(is_numbered)
+    !is_internal(name)
+        && !name.starts_with(ottla_log::CATALOG)
+        && name.split('-').skip(1).any(is_numbered)
 }
 
 fn check_disk(machine: &Machine, image: &Image) -> Result<(), String> {

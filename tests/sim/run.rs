@@ -21,7 +21,6 @@ use crate::panics;
 use crate::queues::{self, Queue};
 use crate::round_trip::RoundTrips;
 use crate::streams::{self, Application};
-use crate::tiering::plan::Mistake;
 use crate::tiering::{self, Tiers};
 use crate::trace::{self, Trace};
 use crate::workload::lost_disk;
@@ -160,7 +159,7 @@ impl Run<'_> {
             let on = Arc::clone(machine);
             sim.host(machine.name.as_str(), move || node::run(Arc::clone(&on), properties.clone()));
         }
-        let is_cloned = options.plan.tiering.is_some_and(|it| it.mistake == Some(Mistake::Clone));
+        let is_cloned = options.plan.tiering.is_some_and(|it| it.is_cloned());
         let copies = (options.copied || is_cloned)
             .then(|| Copies::new(&machines, &mut sim, options.voters(), &options.properties()));
         let late = options.joins_late().map(|late| format!("n{late}"));

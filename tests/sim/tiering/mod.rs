@@ -38,7 +38,7 @@ use crate::invariants::Invariants;
 use crate::workload::{Surroundings, TOPIC};
 use crate::world::copies::is_copy;
 use crate::world::machine::Machine;
-use plan::{Mistake, Retention, TieringPlan};
+use plan::{Retention, TieringPlan};
 use scene::{Leader, Observed, REMOTE_READS, RESTORES, Scene, UPLOADS};
 use segments::{Seen, Segments};
 use store::{Request, Store};
@@ -116,7 +116,7 @@ impl Tiers {
     }
 
     pub fn is_cloned(&self) -> bool {
-        self.plan.mistake == Some(Mistake::Clone)
+        self.plan.is_cloned()
     }
 
     /// Ends the store's faults, and has the operator put things right.

@@ -60,6 +60,10 @@ impl TieringPlan {
         }
     }
 
+    pub fn is_cloned(&self) -> bool {
+        self.mistake == Some(Mistake::Clone)
+    }
+
     /// Returns the node that has another store for a while.
     pub fn strayed(&self) -> Option<i32> {
         if let Some(Mistake::OtherStore(node)) = self.mistake { Some(node) } else { None }

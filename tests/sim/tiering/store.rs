@@ -110,9 +110,10 @@ impl Store {
     /// Moves the objects that `is_needed` from the other store to the right one, once no node has the other any more.
     pub fn gather(&self, is_needed: impl Fn(&ObjectKey) -> bool) {
         let Shared { memory, other, strayed, .. } = &*self.shared;
-        for (key, bytes) in
-            other.objects().into_iter().filter(|_| strayed.load(Ordering::Relaxed) == 0)
-        {
+        if strayed.load(Ordering::Relaxed) != 0 {
+            return;
+        }
+        for (key, bytes) in other.objects() {
             if parse(&key).is_some_and(|it| is_needed(&it)) {
                 memory.tamper(&key, Some(bytes));
                 other.tamper(&key, None);

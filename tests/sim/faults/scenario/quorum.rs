@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Act::{Begin, End};
 use super::cast::Cast;
 use super::cue::Cue;
-use super::scripts::{Draws, Script, Write, late, name};
+use super::scripts::{Draws, Script, Write, apart, late, name};
 use crate::faults::kind::{CONTROLLER, Kind};
 use crate::world::stall::{Load, Which};
 
@@ -32,12 +32,6 @@ fn voters(cast: &Cast, draws: &Draws<'_>) -> [i32; 2] {
     let mut voters = cast.other_voters.unwrap_or_default();
     voters.rotate_left(draws.below(2));
     voters
-}
-
-/// Cuts a node off from others, or from one service of theirs and its own.
-fn apart(id: i32, others: impl IntoIterator<Item = i32>, service: Option<u16>) -> Kind {
-    let others = others.into_iter().filter(|other| *other != id);
-    Kind::Cut(others.flat_map(|it| [(name(id), name(it)), (name(it), name(id))]).collect(), service)
 }
 
 /// A voter dies between a write and its sync, and loses the unsynced entry once it is committed.

@@ -71,6 +71,12 @@ pub(super) fn name(id: i32) -> String {
     format!("n{id}")
 }
 
+/// Cuts a node off from others, or from one service of theirs and its own.
+pub(super) fn apart(id: i32, others: impl IntoIterator<Item = i32>, service: Option<u16>) -> Kind {
+    let others = others.into_iter().filter(|other| *other != id);
+    Kind::Cut(others.flat_map(|it| [(name(id), name(it)), (name(it), name(id))]).collect(), service)
+}
+
 /// Lets no records through from the first node of each pair to the second.
 pub(super) fn without_records(pairs: &[(i32, i32)]) -> Kind {
     let links = pairs.iter().map(|(from, to)| (name(*from), name(*to)));
@@ -207,9 +213,7 @@ fn crossing(cast: &Cast, draws: &Draws<'_>) -> Script {
     let (leader, (lost, lagging)) = (cast.replicas[0], cast.followers());
     let proposal = late(leader, cast.controller, Load::Requests(CONTROLLER), Which::All);
     let held = without_records(&[(leader, lagging)]);
-    let others = (1..=cast.machines).filter(|id| *id != lost);
-    let ways = others.flat_map(|id| [(name(lost), name(id)), (name(id), name(lost))]);
-    let alone = Kind::Cut(ways.collect(), None);
+    let alone = apart(lost, 1..=cast.machines, None);
     vec![
         (Cue::After(0), vec![Begin(held.clone())]),
         (
