@@ -280,11 +280,13 @@ impl Controller {
     ) -> Result<BrokerHeartbeatResponse, ErrorCode> {
         let sent = self.clock.monotonic();
         let response = match self.route(0).ok_or(ErrorCode::NotController)? {
-            Route::Here => self.leadership.heartbeat(&request),
+            Route::Here => self.leadership.heartbeat(&request).await,
             Route::There(_) if self.contacts.leaderless() > self.leadership.session() => {
                 Err(ErrorCode::NotController)
             }
             Route::There(client) => {
+                // The controller may have to hear from the voters first.
+                let patience = patience + self.peers.round_trips.longest() * 2;
                 match client.call(&PeerRequest::Heartbeat(request), patience).await {
                     Ok(PeerResponse::Heartbeat(result)) => result,
                     Ok(_) => Err(ErrorCode::NotController),

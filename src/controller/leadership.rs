@@ -208,12 +208,26 @@ impl ControllerLeadership {
         LastSign { node_id, at: TimestampMs(self.clock.wall().0.saturating_sub(ago)) }
     }
 
-    /// Answers a broker's heartbeat.
-    pub fn heartbeat(
+    /// Answers a broker's heartbeat. The broker then serves for a session, and a successor waits only for a session
+    /// from its own election. So there must have been none when the heartbeat came.
+    pub async fn heartbeat(
         self: &Arc<Self>,
         request: &BrokerHeartbeatRequest,
     ) -> Result<BrokerHeartbeatResponse, ErrorCode> {
-        self.active_term().ok_or(ErrorCode::NotController)?;
+        let came = self.clock.monotonic();
+        let term = self.active_term().ok_or(ErrorCode::NotController)?;
+        let response = self.take_heartbeat(request)?;
+        self.lease
+            .was_certain_at(term, came)
+            .await
+            .then_some(response)
+            .ok_or(ErrorCode::NotController)
+    }
+
+    fn take_heartbeat(
+        self: &Arc<Self>,
+        request: &BrokerHeartbeatRequest,
+    ) -> Result<BrokerHeartbeatResponse, ErrorCode> {
         let image = self.metadata.image();
         let broker = image
             .broker(request.node_id)

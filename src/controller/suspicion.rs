@@ -175,20 +175,18 @@ impl Controller {
                 dial(&*this.network, &address, patience),
                 tokio::time::sleep(wait - early),
             );
+            // openraft keeps a voter's promise only against other candidates.
+            let is_free = dialled != Dialled::Accepted && this.lease.outwait_promise().await;
             let now = this.raft.metrics().borrow().clone();
             if now.current_term != metrics.current_term {
                 return;
             }
-            match dialled {
-                Dialled::Accepted => {
-                    this.suspects.lock().succession = None;
-                    return;
-                }
-                Dialled::Silent => {
-                    let lost = (node_id, this.clock.monotonic());
-                    this.suspects.lock().lost_leader = Some(lost);
-                }
-                Dialled::Refused => {}
+            if !is_free {
+                this.suspects.lock().succession = None;
+                return;
+            }
+            if dialled == Dialled::Silent {
+                this.suspects.lock().lost_leader = Some((node_id, this.clock.monotonic()));
             }
             tracing::info!(leader = %directory_id, "the leader is gone: electing");
             // The first time once more before the next voter's turn.

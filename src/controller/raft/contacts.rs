@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::sync::futures::Notified;
 
 use ottla_types::{Clock, DirectoryId, Monotonic};
 
@@ -17,6 +19,7 @@ pub struct Contacts {
     /// Send time of the last entries or heartbeat that each member accepted from this node as
     /// leader.
     followed: Mutex<BTreeMap<DirectoryId, Monotonic>>,
+    has_followed: Notify,
     /// Members whose last RPC failed.
     silent: Mutex<BTreeSet<DirectoryId>>,
     /// Time of the last message that this node got from a leader, or at which it was the active
@@ -47,6 +50,7 @@ impl Contacts {
             clock,
             last: Mutex::default(),
             followed: Mutex::default(),
+            has_followed: Notify::new(),
             silent: Mutex::default(),
             led: Mutex::new(began),
             messages: AtomicUsize::new(0),
@@ -99,6 +103,12 @@ impl Contacts {
         let mut followed = self.followed.lock();
         let known = followed.entry(member).or_insert(sent);
         *known = sent.max(*known);
+        self.has_followed.notify_waiters();
+    }
+
+    /// Returns a future that ends when any member next accepts a message of this leader.
+    pub(super) fn next_followed(&self) -> Notified<'_> {
+        self.has_followed.notified()
     }
 
     /// Records a failed RPC. Returns true if a silence begins with it.

@@ -12,7 +12,8 @@ use crate::raft::types::{Metrics, StoredMembership, leads};
 use ottla_types::{Clock, DirectoryId, Monotonic};
 
 /// The leader's lease. It runs from the send time of the messages that a majority has accepted, by
-/// this node's own clock: voters that accepted them elect no other leader for as long.
+/// this node's own clock. Voters that accepted them elect no other leader for a lease of their own. Each
+/// node stretches that by its own round trips, so only the unstretched length is a promise.
 #[derive(Debug)]
 pub struct Lease {
     clock: Arc<dyn Clock>,
@@ -31,6 +32,16 @@ struct LeaderTerm {
     /// Time of the election. The lease of a leader that nobody has answered yet begins here.
     since: Monotonic,
     membership: Arc<StoredMembership>,
+}
+
+impl LeaderTerm {
+    /// True if the leader and the voters that `count` are a majority.
+    fn has_majority(&self, counts: impl Fn(DirectoryId) -> bool) -> bool {
+        let counts = |voter: &&DirectoryId| **voter == self.itself || counts(**voter);
+        // While the voters change there are two configurations, and a majority of each is needed.
+        let configurations = self.membership.membership().get_joint_config();
+        configurations.iter().all(|voters| voters.iter().filter(counts).count() > voters.len() / 2)
+    }
 }
 
 impl Lease {
@@ -79,6 +90,15 @@ impl Lease {
         self.pace.real(self.length)
     }
 
+    /// Waits until this voter's promise to its leader has run out. Returns false if it has given a new one.
+    pub async fn outwait_promise(&self) -> bool {
+        let left = self.length.saturating_sub(self.contacts.leaderless());
+        if !left.is_zero() {
+            tokio::time::sleep(left).await;
+        }
+        self.contacts.leaderless() >= self.length
+    }
+
     /// Returns false only for a leader that has waived its lease, or that no majority has answered for a
     /// whole one.
     pub fn is_held(&self) -> bool {
@@ -89,18 +109,35 @@ impl Lease {
             return false;
         }
         let length = self.length();
-        let hears = |voter: &DirectoryId| {
-            let followed = self.contacts.followed(*voter);
+        leader_term.has_majority(|voter| {
+            let followed = self.contacts.followed(voter);
             let last = followed.map_or(leader_term.since, |at| at.max(leader_term.since));
-            *voter == leader_term.itself || now.since(last) <= length
+            now.since(last) <= length
+        })
+    }
+
+    /// Returns true once it is certain that the leader of `term` had no successor at `at`, and false if that takes
+    /// longer than a lease. It has to wait only where round trips take longer than the voters' promise lasts.
+    pub async fn was_certain_at(&self, term: u64, at: Monotonic) -> bool {
+        let has_promised =
+            |voter| self.contacts.followed(voter).is_some_and(|sent| at.since(sent) <= self.length);
+        let is_promised = || {
+            let leader_term = self.leader_term.lock();
+            leader_term
+                .as_ref()
+                .filter(|it| it.term == term)
+                .map(|it| it.has_majority(has_promised))
         };
-        // While the voters change there are two configurations, and a majority of each is needed.
-        leader_term
-            .membership
-            .membership()
-            .get_joint_config()
-            .iter()
-            .all(|voters| voters.iter().filter(|voter| hears(voter)).count() > voters.len() / 2)
+        let promised = async {
+            loop {
+                let next = self.contacts.next_followed();
+                match is_promised() {
+                    Some(false) => next.await,
+                    outcome => return outcome.is_some(),
+                }
+            }
+        };
+        tokio::time::timeout(self.length(), promised).await.unwrap_or(false)
     }
 }
 
@@ -135,6 +172,34 @@ mod tests {
         let at = |ms| Monotonic(Duration::from_millis(ms));
         (1..100).for_each(|ms| trips.note(NodeId(2), at(ms - 1), at(ms)));
         Arc::new(Pace::new(trips))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stretched_lease_is_no_promise_of_the_voters() {
+        let clock = Arc::new(ManualClock::at(TimestampMs(0)));
+        let contacts = Arc::new(Contacts::new(clock.clone()));
+        let trips = Arc::<RoundTrips>::default();
+        trips.note(NodeId(2), Monotonic::default(), Monotonic(Duration::from_millis(200)));
+        let pace = Arc::new(Pace::new(trips));
+        pace.now();
+        let lease =
+            Lease::new(clock.clone(), Duration::from_millis(300), pace, Arc::clone(&contacts));
+        lease.observe(&leader(vec![BTreeSet::from([1, 2, 3].map(member))]));
+        assert!(!lease.was_certain_at(3, clock.monotonic()).await, "nobody has answered yet");
+        contacts.follows(member(2), clock.monotonic());
+        clock.advance(Duration::from_millis(300));
+        assert!(lease.was_certain_at(3, clock.monotonic()).await);
+        clock.advance(Duration::from_secs(1));
+        let asked = clock.monotonic();
+        assert!(lease.is_held());
+        assert!(!lease.was_certain_at(3, asked).await, "the others' leases may be short");
+        let answer = async {
+            tokio::time::sleep(Duration::from_millis(400)).await;
+            clock.advance(Duration::from_millis(400));
+            contacts.follows(member(3), asked);
+        };
+        assert!(tokio::join!(lease.was_certain_at(3, asked), answer).0, "a late answer proves it");
+        assert!(!lease.was_certain_at(2, asked).await, "but not for an earlier term");
     }
 
     #[tokio::test]
