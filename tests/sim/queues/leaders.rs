@@ -90,7 +90,9 @@ impl Leaders {
         let is_calm = std::mem::replace(&mut self.epochs, epochs) == epochs
             && image.is_some()
             && partitions().all(|it| it.leader.is_some() && it.isr.len() == it.replicas.len())
-            && machines.iter().all(|machine| machine.registration().is_some());
+            && machines.iter().all(|machine| machine.registration().is_some())
+            // A node cannot tell a lost read from a slow one before its time limit.
+            && machines.iter().all(|machine| Arc::strong_count(&machine.lost_reads) == 1);
         if !is_calm {
             self.calm_since = now + SETTLING + UNREADABLE * u32::from(lacked_objects);
         }

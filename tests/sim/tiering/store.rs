@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -44,6 +44,7 @@ struct Shared {
     other: MemoryStore,
     /// That node; 0 if there is none.
     strayed: AtomicI32,
+    is_silent: AtomicBool,
     /// The requests since the last look, each with the machine that sent it.
     requests: Mutex<Vec<(String, Request, ObjectKey)>>,
     /// The segments whose objects the cluster cannot be expected to delete.
@@ -75,6 +76,7 @@ impl Store {
             memory: MemoryStore::new(around.seed),
             other: MemoryStore::new(around.seed),
             strayed: AtomicI32::new(0),
+            is_silent: AtomicBool::new(false),
             requests: Mutex::default(),
             foreign: Mutex::default(),
         });
@@ -172,6 +174,7 @@ impl Store {
 
     fn set(&self, condition: StoreCondition, per_thousand: Vec<(StoreFault, u64)>) {
         self.around.trace.note("store", format_args!("{condition:?} {per_thousand:?}"));
+        self.shared.is_silent.store(condition == StoreCondition::Silent, Ordering::Relaxed);
         self.shared.memory.set_condition(condition);
         self.shared.memory.set_faults(StoreFaults {
             per_thousand,
@@ -282,7 +285,14 @@ impl ObjectStore for Way {
     }
 
     fn read(&self, key: &str, range: Range<u64>) -> StoreFuture<Bytes> {
-        self.pass(None, self.memory().read(key, range))
+        let (machine, shared) = (self.machine.clone(), Arc::clone(&self.shared));
+        let read = self.memory().read(key, range);
+        let watched = async move {
+            let is_lost = shared.is_silent.load(Ordering::Relaxed);
+            let _lost = machine.upgrade().filter(|_| is_lost).map(|it| Arc::clone(&it.lost_reads));
+            read.await
+        };
+        self.pass(None, Box::pin(watched))
     }
 
     fn delete(&self, key: &str) -> StoreFuture<()> {

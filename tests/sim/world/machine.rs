@@ -49,6 +49,8 @@ pub struct Machine {
     pub stop: Notify,
     pub links: Arc<Links>,
     pub trace: Arc<Trace>,
+    /// Each read that a silent store has lost holds a clone, until the node gives it up.
+    pub lost_reads: Arc<()>,
     seed: u64,
     /// The earlier release that some of its processes run.
     old_build: Option<Build>,
@@ -92,6 +94,7 @@ impl Machine {
             quorum_slowness: Arc::default(),
             pause: Arc::default(),
             stop: Notify::new(),
+            lost_reads: Arc::default(),
             links: Arc::clone(links),
             trace: Arc::clone(trace),
             seed: mix(seed ^ mix(u64::from(id.unsigned_abs()))),
@@ -117,6 +120,7 @@ impl Machine {
             quorum_slowness: Arc::default(),
             pause: Arc::default(),
             stop: Notify::new(),
+            lost_reads: Arc::default(),
             links: Arc::clone(&self.links),
             trace: Arc::clone(&self.trace),
             seed: mix(self.seed),
