@@ -163,6 +163,9 @@ public class OttlaCluster implements ClusterInstance {
         // Kafka keeps the descriptions of topologies only if it has a plug-in for that; Ottla keeps them unless it is told not to.
         boolean hasPlugIn = properties.remove("group.streams.topology.description.plugin.class") != null;
         properties.put("ottla.streams.topology.description.enable", String.valueOf(hasPlugIn));
+        // Such a test has no topic for the state of share groups, so it has not fitted that to its one broker.
+        if ("".equals(properties.get("group.share.persister.class.name")))
+            properties.putIfAbsent("share.coordinator.state.topic.replication.factor", "1");
         return withStore(properties);
     }
 
