@@ -19,7 +19,7 @@ use crate::error::StorageError;
 use crate::flush::flush_timers::FlushTimers;
 use crate::flush::progress::{Flushes, NameSyncs};
 use crate::integrity::finding::Rot;
-use crate::known::epochs::{EpochEnd, EpochHistory, EpochStart};
+use crate::known::epochs::{EpochEnd, EpochFingerprint, EpochHistory, EpochStart};
 use crate::known::incidents::{Incident, IncidentKind, Incidents};
 use crate::known::owner::LogOwner;
 use crate::known::producers::{ProducerState, Producers};
@@ -270,6 +270,8 @@ pub(crate) struct Ends {
     pub(crate) stored_high_watermark: AtomicI64,
     /// The latest epoch known to be durable in the catalog; -1 if none.
     pub(crate) durable_epoch: AtomicI32,
+    /// True if an epoch has a fingerprint that the catalog may lack.
+    pub(crate) has_new_fingerprint: AtomicBool,
 }
 
 impl Log {
@@ -313,6 +315,7 @@ impl Log {
                 flagged_end: at(log_end),
                 stored_high_watermark: AtomicI64::new(-1),
                 durable_epoch: AtomicI32::new(-1),
+                has_new_fingerprint: AtomicBool::new(false),
             },
             cuts: AtomicU64::new(0),
             poison: Mutex::new(None),
@@ -512,6 +515,11 @@ impl Log {
     /// The leader epoch that wrote `offset`, or would write it if it is the log's end.
     pub fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
         self.epochs.read().epoch_at(offset)
+    }
+
+    /// The fingerprint of a leader epoch, if this replica has it.
+    pub fn fingerprint_of(&self, epoch: LeaderEpoch) -> Option<EpochFingerprint> {
+        self.epochs.read().fingerprints().get(&epoch).copied()
     }
 
     /// Rule `ends`: the offset at which the epoch `requested` ended in this log.

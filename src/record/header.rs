@@ -202,6 +202,12 @@ impl BatchHeader {
         (self.attributes & DELETE_HORIZON_BIT != 0).then_some(self.base_timestamp)
     }
 
+    /// False if compaction has changed the batch, and so its checksum.
+    pub fn is_as_written(&self) -> bool {
+        i64::from(self.record_count) == i64::from(self.last_offset_delta) + 1
+            && self.delete_horizon().is_none()
+    }
+
     /// Returns the last record's sequence number; -1 if there is none. Sequences wrap from
     /// `i32::MAX` to 0.
     pub fn last_sequence(&self) -> i32 {

@@ -4,6 +4,9 @@
 pub use ottla_log::EpochEnd;
 use ottla_types::{ErrorCode, LeaderEpoch, Offset};
 
+/// A leader's answer to a follower whose last epoch has another fingerprint. No other fetch gets this error.
+pub(crate) const EPOCH_GIVEN_TWICE: ErrorCode = ErrorCode::DuplicateResource;
+
 /// Compares a request's leader epoch with ours. [`LeaderEpoch::NONE`] means that the request has
 /// none.
 pub fn check_leader_epoch(requested: LeaderEpoch, ours: LeaderEpoch) -> Result<(), ErrorCode> {

@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 
 use super::gathered::{FetchSpec, Gathered};
 use super::idle::IdleWatch;
-use super::partition::{FetchPartition, FetchedPartition, Partition, Produced};
+use super::partition::{FetchPartition, FetchedPartition, Fingerprints, Partition, Produced};
 use super::replicas::Replicas;
 use super::waiters::{Interest, Waiter, WaiterKey};
 use ottla_types::{ErrorCode, Monotonic};
@@ -52,7 +52,18 @@ impl Replicas {
     /// returns those that the fetch does not have yet, and it goes on with them. They come last in the answer.
     pub async fn fetch_beside_idle(
         &self,
+        spec: FetchSpec,
+        idle: Option<&IdleWatch>,
+        join: impl FnMut(&[usize]) -> Vec<FetchPartition>,
+    ) -> Vec<FetchedPartition> {
+        self.fetch_comparing(spec, Fingerprints::new(), idle, join).await
+    }
+
+    /// Does the same, and reports a divergence where a follower's fingerprint differs.
+    pub async fn fetch_comparing(
+        &self,
         mut spec: FetchSpec,
+        fingerprints: Fingerprints,
         idle: Option<&IdleWatch>,
         mut join: impl FnMut(&[usize]) -> Vec<FetchPartition>,
     ) -> Vec<FetchedPartition> {
@@ -61,7 +72,7 @@ impl Replicas {
         let mut joining = std::mem::take(&mut spec.partitions);
         let waits = !spec.max_wait.is_zero() && (!joining.is_empty() || idle.is_some());
         let since = self.context.clock.monotonic();
-        let mut gathered = Gathered::new(&spec, since, &*self.offload);
+        let mut gathered = Gathered::new(&spec, spec.reader(since, fingerprints), &*self.offload);
         let (waiter, mut entered) = (Arc::new(Waiter::default()), Entered::default());
         let mut moved = Vec::new();
         loop {
@@ -134,7 +145,8 @@ impl Replicas {
     /// Answers a fetch with what is at hand. It does not even wait for remote storage.
     pub async fn fetch_at_hand(&self, mut spec: FetchSpec) -> Vec<FetchedPartition> {
         let partitions = std::mem::take(&mut spec.partitions);
-        let mut gathered = Gathered::new(&spec, self.context.clock.monotonic(), &*self.offload);
+        let reader = spec.reader(self.context.clock.monotonic(), Fingerprints::new());
+        let mut gathered = Gathered::new(&spec, reader, &*self.offload);
         for wanted in partitions {
             let found = self.partition(&wanted.topic_partition);
             gathered.add(wanted, found).await;

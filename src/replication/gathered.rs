@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::partition::{
-    FetchPartition, FetchedPartition, Isolation, Partition, ReadLimits, Reader,
+    FetchPartition, FetchedPartition, Fingerprints, Isolation, Partition, ReadLimits, Reader,
 };
 use super::waiters::Interest;
 use ottla_log::ReadMode;
@@ -46,9 +46,11 @@ pub struct FetchSpec {
 
 impl FetchSpec {
     /// The reader, whose fetch came at `since`. A fetch that has waited shows no newer progress than that.
-    pub(super) fn reader(&self, since: Monotonic) -> Reader {
+    pub(super) fn reader(&self, since: Monotonic, fingerprints: Fingerprints) -> Reader {
         match self.replica {
-            Some((node, broker_epoch)) => Reader::Follower { node, broker_epoch, since },
+            Some((node, broker_epoch)) => {
+                Reader::Follower { node, broker_epoch, since, fingerprints: Arc::new(fingerprints) }
+            }
             None => Reader::Consumer {
                 isolation: self.isolation,
                 rack: self.client_rack.clone(),
@@ -110,10 +112,10 @@ pub(super) struct Gathered<'a> {
 
 impl<'a> Gathered<'a> {
     /// Begins without partitions. The fetch came at `since`.
-    pub(super) fn new(spec: &'a FetchSpec, since: Monotonic, offload: &'a dyn Offload) -> Self {
+    pub(super) fn new(spec: &'a FetchSpec, reader: Reader, offload: &'a dyn Offload) -> Self {
         Self {
             spec,
-            reader: spec.reader(since),
+            reader,
             offload,
             parts: Vec::new(),
             size_bytes: 0,

@@ -82,9 +82,9 @@ pub use idle::IdleWatch;
 pub use options::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, ReplicaOptions};
 pub use ottla_log::SourceRecords;
 pub use partition::{
-    CurrentLeader, FetchPartition, FetchedPartition, FollowedLog, FollowerDescription, Isolation,
-    ListOffset, ListOffsetCaller, ListedOffset, MirrorError, MirrorPosition, Movements, Partition,
-    PartitionDescription, ProduceError, Produced, Sealing,
+    CurrentLeader, FetchPartition, FetchedPartition, Fingerprints, FollowedLog,
+    FollowerDescription, Isolation, ListOffset, ListOffsetCaller, ListedOffset, MirrorError,
+    MirrorPosition, Movements, Partition, PartitionDescription, ProduceError, Produced, Sealing,
 };
 pub use repair::{MendOutcome, SegmentMend};
 pub use replicas::{Replicas, ReplicasParts};

@@ -175,8 +175,7 @@ impl Log {
     ) -> Result<Appended, (AppendError, usize)> {
         let for_one = |error: AppendError| (error, 1);
         self.check_appendable().map_err(|error| for_one(error.into()))?;
-        let latest = self.latest_epoch();
-        if let Some(current) = latest.filter(|&current| current > epoch) {
+        if let Some(current) = self.latest_epoch().filter(|&current| current > epoch) {
             return Err(for_one(AppendError::StaleEpoch { got: epoch, current }));
         }
         self.fill_to_mirrored_end(writer, epoch).map_err(for_one)?;
@@ -219,7 +218,7 @@ impl Log {
             }
         }
         let published = batches.map(|batch| (&batch.header, &batch.bytes));
-        self.publish_all(writer, active.segment(), latest, published, taken[0].at);
+        self.publish_all(writer, active.segment(), published, taken[0].at);
         for prepared in taken {
             if let AppendOrigin::Marker { raises_epoch } = prepared.origin {
                 let BatchHeader { producer_id, producer_epoch, .. } = prepared.batches[0].header;

@@ -25,6 +25,7 @@ use crate::append::extent::{Extent, Filled};
 use crate::batches::validate::{AppendOrigin, Few};
 use crate::error::{AppendError, InvalidBatch, StorageError};
 use crate::known::applied::{marker_of, note_producer, producer_append};
+use crate::known::epochs::EpochStart;
 use crate::known::producers::{ProducerBatch, ProducerError, Sequence};
 use crate::partition_log::{Log, Writer};
 use crate::segment::Segment;
@@ -165,7 +166,7 @@ impl Log {
         // Nobody has looked into these records here.
         self.raise_flagged_end(extent.next_offset());
         let published = batches.iter().map(|batch| (&batch.header, &batch.bytes));
-        self.publish_all(writer, active.segment(), self.latest_epoch(), published, now);
+        self.publish_all(writer, active.segment(), published, now);
         let next_offset = extent.next_offset();
         self.set_log_end(next_offset);
         if writer.producers.has_passed_mirrored(next_offset) {
@@ -225,22 +226,23 @@ impl Log {
         Err(self.poison_unless_full(error).into())
     }
 
-    /// Publishes written batches in the log's state, whose latest leader epoch is `latest`. The
-    /// caller moves the log's end.
+    /// Publishes written batches in the log's state. The caller moves the log's end.
     pub(crate) fn publish_all<'a>(
         &self,
         writer: &mut Writer,
         segment: &Segment,
-        mut latest: Option<LeaderEpoch>,
         batches: impl Iterator<Item = (&'a BatchHeader, &'a Bytes)>,
         now: TimestampMs,
     ) {
+        let (mut latest, mut end) = (self.epochs.read().latest(), self.log_end_offset());
         for (header, bytes) in batches {
-            let epoch = header.partition_leader_epoch;
-            if latest != Some(epoch) {
-                self.note_leader_epoch(latest, header);
-                latest = self.latest_epoch();
+            let continues = |it: EpochStart| {
+                it.epoch == header.partition_leader_epoch && it.start_offset < header.base_offset
+            };
+            if !latest.is_some_and(continues) {
+                latest = self.note_leader_epoch(header, end);
             }
+            end = header.next_offset();
             segment.publish(header);
             if header.producer_id != ProducerId::NONE {
                 self.note_producer(writer, header, bytes, now);
@@ -248,17 +250,21 @@ impl Log {
         }
     }
 
-    /// Notes a batch whose leader epoch is not the latest.
-    fn note_leader_epoch(&self, latest: Option<LeaderEpoch>, header: &BatchHeader) {
-        let epoch = header.partition_leader_epoch;
-        if latest < Some(epoch) {
-            self.epochs.write().assign(epoch, header.base_offset);
-        } else {
+    /// Notes the first batch of a leader epoch, written at `log_end`. Returns the latest epoch.
+    fn note_leader_epoch(&self, header: &BatchHeader, log_end: Offset) -> Option<EpochStart> {
+        let (epoch, mut epochs) = (header.partition_leader_epoch, self.epochs.write());
+        if epochs.latest().is_some_and(|latest| latest.epoch > epoch) {
             // An epoch was assigned here that wrote nothing, and the leader's log has another one
             // there.
-            self.epochs.write().witness(epoch, header.base_offset);
+            epochs.witness(epoch, header.base_offset);
             self.ends.durable_epoch.store(-1, Ordering::Release);
+        } else {
+            epochs.assign(epoch, header.base_offset);
         }
+        if epochs.take_fingerprint(header, log_end) {
+            self.ends.has_new_fingerprint.store(true, Ordering::Release);
+        }
+        epochs.latest()
     }
 
     /// Updates the state of a batch's producer and its transaction.

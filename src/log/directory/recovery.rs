@@ -97,13 +97,15 @@ impl<'a> Recovery<'a> {
             .producers
             .iter()
             .filter_map(|(&id, state)| state.transaction_start.map(|first| (first, id)));
-        let epochs = EpochHistory::from_entries(stored.epochs.iter().copied());
+        let epochs = EpochHistory::from_entries(stored.epochs.iter().copied())
+            .with_fingerprints(stored.fingerprints.clone());
         let last_epoch = epochs.epoch_at(Offset(progress.recovery_point - 1));
         let tail = Tail {
             epochs,
             transactions: Transactions::from_parts(ongoing, stored.aborted.iter().copied()),
             producers: Producers::from_parts(stored.producers.clone(), forgotten),
             last_epoch,
+            end: Offset(progress.recovery_point),
         };
         Self {
             shared,
@@ -450,7 +452,8 @@ impl<'a> Recovery<'a> {
             };
             self.shared.gate.lazily(|batch| stored::put_compacted(batch, id, log_end))?;
         }
-        let as_stored = self.tail.epochs.entries() == &self.stored.epochs[..];
+        let as_stored = self.tail.epochs.entries() == &self.stored.epochs[..]
+            && *self.tail.epochs.fingerprints() == self.stored.fingerprints;
         let durable_epoch =
             self.stored.epochs.last().filter(|_| as_stored).map_or(-1, |entry| entry.epoch.0);
         let opened = Log::from_parts(

@@ -135,7 +135,9 @@ fn put(batch: &mut CatalogBatch, noted: Noted) -> Put {
     stored::put_progress(batch, log, noted.forgotten, noted.plan.log_end);
     let high_watermark = log.high_watermark();
     let epoch = log.latest_epoch();
-    if epoch.map_or(-1, |epoch| epoch.0) != log.ends.durable_epoch.load(Ordering::Acquire) {
+    if log.ends.has_new_fingerprint.swap(false, Ordering::AcqRel)
+        || epoch.map_or(-1, |epoch| epoch.0) != log.ends.durable_epoch.load(Ordering::Acquire)
+    {
         stored::put_epochs(batch, log);
     }
     // The local start may have passed segments since they were noted.

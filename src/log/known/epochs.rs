@@ -2,7 +2,9 @@
 //! `ends`). Pure. Epochs and offsets both rise strictly after any sequence of calls (KAFKA-7415).
 
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 
+use ottla_record::BatchHeader;
 use ottla_types::{LeaderEpoch, Offset};
 
 /// A leader epoch and the first offset that it wrote, or would have written.
@@ -29,10 +31,37 @@ impl EpochEnd {
         EpochEnd { epoch: LeaderEpoch::NONE, end_offset: Offset::UNKNOWN };
 }
 
+/// An epoch, and a checksum of its first batch. It tells two epochs apart that got the same number, because the
+/// metadata was put back in time (rule `divergence`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct EpochFingerprint(pub i64);
+
+impl EpochFingerprint {
+    fn of(header: &BatchHeader) -> Self {
+        let checksum = (i64::from(header.crc) ^ header.base_offset.0) & i64::from(u32::MAX);
+        Self(i64::from(header.partition_leader_epoch.0) << 32 | checksum)
+    }
+
+    pub fn epoch(self) -> LeaderEpoch {
+        i32::try_from(self.0 >> 32).map_or(LeaderEpoch::NONE, LeaderEpoch)
+    }
+
+    /// Reads a stored or sent field, in which 0 stands for none.
+    pub fn from_field(field: i64) -> Option<Self> {
+        (field != 0).then_some(Self(field))
+    }
+
+    pub fn to_field(fingerprint: Option<Self>) -> i64 {
+        fingerprint.map_or(0, |it| it.0)
+    }
+}
+
 /// The history, oldest epoch first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EpochHistory {
     starts: Vec<EpochStart>,
+    /// Of the epochs whose first batch this replica has seen as it was written.
+    fingerprints: BTreeMap<LeaderEpoch, EpochFingerprint>,
 }
 
 impl EpochHistory {
@@ -46,6 +75,16 @@ impl EpochHistory {
         history
     }
 
+    /// Adds stored fingerprints.
+    pub(crate) fn with_fingerprints(
+        mut self,
+        fingerprints: BTreeMap<LeaderEpoch, EpochFingerprint>,
+    ) -> Self {
+        self.fingerprints = fingerprints;
+        self.prune_fingerprints();
+        self
+    }
+
     /// Notes that `epoch` begins at `start_offset`. An epoch that is already known, or older than
     /// the latest, changes nothing. Earlier epochs that begin at or after `start_offset` have no
     /// records here any more and are forgotten. Returns true if the history changed.
@@ -53,11 +92,33 @@ impl EpochHistory {
         if epoch.0 < 0 || start_offset.0 < 0 || self.latest().is_some_and(|l| l.epoch >= epoch) {
             return false;
         }
-        while self.starts.last().is_some_and(|last| last.start_offset >= start_offset) {
-            self.starts.pop();
-        }
+        self.truncate_end(start_offset);
         self.starts.push(EpochStart { epoch, start_offset });
         true
+    }
+
+    /// Takes the fingerprint of a batch that is written at `log_end`, if it is its epoch's first for certain: neither
+    /// a deletion nor compaction can have removed an earlier one, or changed this one. Returns true if so.
+    pub(crate) fn take_fingerprint(&mut self, header: &BatchHeader, log_end: Offset) -> bool {
+        let (epoch, start_offset) = (header.partition_leader_epoch, header.base_offset);
+        let is_first = self.latest() == Some(EpochStart { epoch, start_offset })
+            && start_offset == log_end
+            && (self.starts.len() > 1 || start_offset == Offset::ZERO)
+            && header.is_as_written();
+        if is_first {
+            self.fingerprints.insert(epoch, EpochFingerprint::of(header));
+        }
+        is_first
+    }
+
+    pub(crate) fn fingerprints(&self) -> &BTreeMap<LeaderEpoch, EpochFingerprint> {
+        &self.fingerprints
+    }
+
+    fn prune_fingerprints(&mut self) {
+        let starts = &self.starts;
+        self.fingerprints
+            .retain(|epoch, _| starts.binary_search_by_key(epoch, |it| it.epoch).is_ok());
     }
 
     /// Notes that the log holds a batch that `epoch` wrote at `offset`. Entries that contradict
@@ -71,6 +132,7 @@ impl EpochHistory {
             Ordering::Equal => entry.start_offset <= offset,
             Ordering::Greater => entry.start_offset > offset,
         });
+        self.prune_fingerprints();
         let place = self.starts.partition_point(|entry| entry.epoch < epoch);
         if self.starts.get(place).is_none_or(|entry| entry.epoch != epoch) {
             self.starts.insert(place, EpochStart { epoch, start_offset: offset });
@@ -121,14 +183,18 @@ impl EpochHistory {
     pub fn truncate_end(&mut self, log_end: Offset) -> bool {
         let keep = self.starts.partition_point(|entry| entry.start_offset < log_end);
         let changed = keep < self.starts.len();
-        self.starts.truncate(keep);
+        for forgotten in self.starts.drain(keep..) {
+            self.fingerprints.remove(&forgotten.epoch);
+        }
         changed
     }
 
     /// Forgets the epochs that begin beyond `log_end`, where recovery found the log's end. An epoch
     /// that begins exactly there stays, for its leader may have written nothing (rule `reigns`).
     pub fn drop_beyond(&mut self, log_end: Offset) {
-        self.starts.retain(|entry| entry.start_offset <= log_end);
+        let empty = self.starts.iter().find(|entry| entry.start_offset == log_end).copied();
+        self.truncate_end(log_end);
+        self.starts.extend(empty);
     }
 
     /// Moves the history's start to the log's new start `log_start`: the epoch that covers it
@@ -137,7 +203,9 @@ impl EpochHistory {
         let after = self.starts.partition_point(|entry| entry.start_offset <= log_start);
         let Some(covering) = after.checked_sub(1) else { return false };
         let changed = covering > 0 || self.starts[covering].start_offset != log_start;
-        self.starts.drain(..covering);
+        for forgotten in self.starts.drain(..covering) {
+            self.fingerprints.remove(&forgotten.epoch);
+        }
         self.starts[0].start_offset = log_start;
         changed
     }
@@ -222,6 +290,51 @@ mod tests {
         assert_eq!(history, super::tests::history(&[(2, 5), (3, 8), (4, 10)]));
         history.witness(LeaderEpoch(3), Offset(20));
         assert_eq!(history, super::tests::history(&[(2, 5), (3, 8)]));
+    }
+
+    /// Appends two records of `epoch` at `base` to a log that ends at `end`. Returns true if that gives a fingerprint.
+    fn append(history: &mut EpochHistory, epoch: i32, (end, base): (i64, i64), left: i32) -> bool {
+        let mut batch =
+            ottla_record::BatchBuilder::new(Offset(base)).leader_epoch(LeaderEpoch(epoch));
+        (0..2).for_each(|_| batch.push(ottla_types::TimestampMs(1), None, None, &[]).unwrap());
+        let header = BatchHeader::parse(&batch.build().unwrap()).unwrap();
+        history.assign(LeaderEpoch(epoch), Offset(base));
+        history.take_fingerprint(&BatchHeader { record_count: left, ..header }, Offset(end))
+    }
+
+    #[test]
+    fn fingerprint_is_taken_only_of_a_batch_that_is_its_epochs_first_for_certain() {
+        let emptied = || {
+            let mut history = history(&[(1, 0)]);
+            history.truncate_start(Offset(10));
+            history
+        };
+        for (case, mut history, epoch, offsets, left, is_taken) in [
+            ("a new log", history(&[]), 0, (0, 0), 2, true),
+            ("the next epoch", history(&[(1, 0)]), 2, (10, 10), 2, true),
+            ("a leader's", history(&[(1, 0), (2, 10)]), 2, (10, 10), 2, true),
+            ("the next epoch after retention", emptied(), 2, (10, 10), 2, false),
+            ("the same epoch after retention", emptied(), 1, (10, 10), 2, false),
+            ("the second batch", history(&[(1, 0), (2, 8)]), 2, (10, 10), 2, false),
+            ("a log that begins anew", history(&[]), 2, (10, 10), 2, false),
+            ("compaction has left a gap", history(&[(1, 0)]), 2, (10, 12), 2, false),
+            ("compaction has changed it", history(&[(1, 0)]), 2, (10, 10), 1, false),
+        ] {
+            assert_eq!(append(&mut history, epoch, offsets, left), is_taken, "{case}");
+            let kept = history.fingerprints().get(&LeaderEpoch(epoch)).map(|it| it.epoch().0);
+            assert_eq!(kept, is_taken.then_some(epoch), "{case}");
+        }
+    }
+
+    #[test]
+    fn fingerprint_outlasts_retention_and_goes_with_a_lost_tail() {
+        let mut history = history(&[(1, 0)]);
+        append(&mut history, 2, (10, 10), 2);
+        let mut lost = history.clone();
+        lost.drop_beyond(Offset(10));
+        assert_eq!((lost.entries().len(), lost.fingerprints().len()), (2, 0));
+        history.truncate_start(Offset(20));
+        assert_eq!(Vec::from_iter(history.fingerprints().keys()), [&LeaderEpoch(2)]);
     }
 
     #[test]

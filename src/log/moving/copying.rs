@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use crate::error::{AppendError, CopyError, StorageError};
-use crate::known::epochs::EpochHistory;
 use crate::partition_log::Log;
 use ottla_types::LeaderEpoch;
 
@@ -126,7 +125,7 @@ impl Log {
             *ours = transactions;
             ours.remember_aborted(aborted);
         }
-        *self.epochs.write() = EpochHistory::from_entries(source.epochs());
+        *self.epochs.write() = source.epochs.read().clone();
         self.ends.durable_epoch.store(-1, Ordering::Release);
         let (had_remote, starts) = (self.starts().has_remote(), source.starts());
         // A crash leaves a future log, whose starts mean nothing.

@@ -133,6 +133,8 @@ ottla_protocol::message! {
         epoch: i32 [0..];
         /// The log's end when the epoch began.
         start_offset: i64 [0..];
+        /// That of its first batch; 0 if it is unknown. Only the catalog has it.
+        fingerprint: i64 [0.., tag 0];
     }
 
     /// Some of the leader epochs of a log.
@@ -307,7 +309,7 @@ impl Progress {
 
 impl From<&EpochStart> for EpochEntry {
     fn from(start: &EpochStart) -> Self {
-        Self { epoch: start.epoch.0, start_offset: start.start_offset.0 }
+        Self { epoch: start.epoch.0, start_offset: start.start_offset.0, fingerprint: 0 }
     }
 }
 

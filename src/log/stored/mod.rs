@@ -24,7 +24,7 @@ use std::sync::atomic::Ordering;
 
 use uuid::Uuid;
 
-use crate::known::epochs::EpochStart;
+use crate::known::epochs::{EpochFingerprint, EpochStart};
 use crate::known::incidents::{self, Incident};
 use crate::known::index::IndexEntry;
 use crate::known::owner::LogOwner;
@@ -57,6 +57,7 @@ pub struct StoredLog {
     pub progress: Option<Progress>,
     /// Oldest first.
     pub epochs: Vec<EpochStart>,
+    pub fingerprints: BTreeMap<LeaderEpoch, EpochFingerprint>,
     /// By base offset.
     pub segments: BTreeMap<Offset, SegmentEntry>,
     /// The marks of the segments' indexes, by base offset.
@@ -109,7 +110,7 @@ pub(crate) fn put_log(batch: &mut CatalogBatch, id: TopicIdPartition, log: &Stor
     if let Some(progress) = &log.progress {
         batch.put(key_of(id, b'p', &[]), to_bytes(progress));
     }
-    put_epochs_of(batch, id, &log.epochs);
+    put_epochs_of(batch, id, &log.epochs, &log.fingerprints);
     for (base, entry) in &log.segments {
         batch.put(key_of(id, b's', &[&base.0.to_be_bytes()]), to_bytes(entry));
     }
@@ -173,16 +174,26 @@ pub(crate) fn put_progress(
 
 /// Puts the current leader epochs. A value that is not full is the last one.
 pub(crate) fn put_epochs(batch: &mut CatalogBatch, log: &Log) {
-    put_epochs_of(batch, log.topic_id_partition(), log.epochs.read().entries());
+    let epochs = log.epochs.read();
+    put_epochs_of(batch, log.topic_id_partition(), epochs.entries(), epochs.fingerprints());
 }
 
-fn put_epochs_of(batch: &mut CatalogBatch, id: TopicIdPartition, epochs: &[EpochStart]) {
+fn put_epochs_of(
+    batch: &mut CatalogBatch,
+    id: TopicIdPartition,
+    epochs: &[EpochStart],
+    fingerprints: &BTreeMap<LeaderEpoch, EpochFingerprint>,
+) {
+    let entry = |start: &EpochStart| EpochEntry {
+        fingerprint: EpochFingerprint::to_field(fingerprints.get(&start.epoch).copied()),
+        ..start.into()
+    };
     let mut chunks: Vec<&[EpochStart]> = epochs.chunks(EPOCHS_PER_VALUE).collect();
     if chunks.is_empty() {
         chunks.push(&[]);
     }
     for (number, chunk) in chunks.iter().enumerate() {
-        let entries = chunk.iter().map(EpochEntry::from).collect();
+        let entries = chunk.iter().map(entry).collect();
         batch.put(key_of(id, b'e', &[&chunk_number(number)]), to_bytes(&Epochs { entries }));
     }
     batch.delete(key_of(id, b'e', &[&chunk_number(chunks.len())]));
@@ -517,10 +528,13 @@ fn load_value(
         (b'e', _) => {
             let full = log.epochs.len().is_multiple_of(EPOCHS_PER_VALUE);
             if full {
-                log.epochs.extend(from_bytes::<Epochs>(value)?.entries.iter().map(|entry| {
-                    let start_offset = Offset(entry.start_offset);
-                    EpochStart { epoch: LeaderEpoch(entry.epoch), start_offset }
-                }));
+                for entry in from_bytes::<Epochs>(value)?.entries {
+                    let (epoch, start_offset) =
+                        (LeaderEpoch(entry.epoch), Offset(entry.start_offset));
+                    log.epochs.push(EpochStart { epoch, start_offset });
+                    let fingerprint = EpochFingerprint::from_field(entry.fingerprint);
+                    log.fingerprints.extend(fingerprint.map(|it| (epoch, it)));
+                }
             }
         }
         (b's', Some(base)) => {

@@ -11,6 +11,7 @@ use crate::epochs::{EpochEnd, is_defined};
 use crate::follower::{FetchParams, FollowerFetchResponse};
 use crate::options::ReplicaOptions;
 use crate::partition::{FollowedRecords, ListOffset, Partition};
+use ottla_log::EpochFingerprint;
 use ottla_protocol::codec::Str;
 use ottla_protocol::messages::fetch::{
     self, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic, PartitionData, ReplicaState,
@@ -98,6 +99,7 @@ pub(super) fn fetch_request(
             last_fetched_epoch: params.position.last_fetched_epoch.0,
             log_start_offset: params.log_start.0,
             partition_max_bytes: options.fetch_max_bytes,
+            epoch_fingerprint: EpochFingerprint::to_field(partition.uncompared_fingerprint()),
             ..fetch::FetchPartition::default()
         };
         match topics.last_mut() {

@@ -4,7 +4,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::epochs::{EpochEnd, FetchPosition, truncation_point};
+use super::epochs::{EPOCH_GIVEN_TWICE, EpochEnd, FetchPosition, truncation_point};
 use ottla_types::{ErrorCode, ExponentialBackoff, LeaderEpoch, Monotonic, NodeId, Offset};
 
 /// The first pause is short, since a follower often learns of a new leader before that leader does.
@@ -116,6 +116,8 @@ pub struct FollowerState {
     /// True if it is in the ISR, the ELR or the last known ELR.
     pub(crate) is_eligible: bool,
     has_cut_empty_epochs: bool,
+    /// True if the log was written under metadata that is lost. Any of its records may have been committed then.
+    pub(crate) is_forked: bool,
 }
 
 impl FollowerState {
@@ -132,6 +134,7 @@ impl FollowerState {
             has_caught_up: false,
             is_eligible: false,
             has_cut_empty_epochs: false,
+            is_forked: false,
         }
     }
 
@@ -165,6 +168,11 @@ impl FollowerState {
     /// True if the last fetch may have made the leader's high watermark wait for this replica (rule `watermark`).
     pub(crate) fn has_caught_up(&self) -> bool {
         self.has_caught_up
+    }
+
+    /// True once the leader has answered without a divergence.
+    pub(crate) fn is_compared(&self) -> bool {
+        self.leader_high_watermark.is_some()
     }
 
     /// True if the follower could fetch now.
@@ -238,6 +246,12 @@ impl FollowerState {
                     log_start: response.log_start,
                 }
             }
+            (EPOCH_GIVEN_TWICE, _) => {
+                ottla_types::reached!("replication: a leader epoch was given twice");
+                self.is_forked = true;
+                let before = our_end_of(LeaderEpoch(log.latest_epoch.0 - 1));
+                self.cut(before.end_offset.max(log.start), log)
+            }
             (ErrorCode::OffsetOutOfRange, _) => {
                 self.phase = Phase::Locating;
                 Step::Locate
@@ -277,6 +291,7 @@ impl FollowerState {
             return self.cut_at(Cut::To(log.end));
         }
         // Epochs were given twice, so no part of the logs can be compared.
+        self.is_forked = true;
         self.cut_at(Cut::FullyAndStartAt(leader_start.min(log.start)))
     }
 

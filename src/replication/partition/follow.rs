@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use super::{Partition, Role};
 use crate::follower::{Cut, FetchParams, FollowerFetchResponse, FollowerState, LogView, Step};
 use crate::throttle::Side;
-use ottla_log::{AppendError, TruncateError};
+use ottla_log::{AppendError, EpochFingerprint, TruncateError};
 use ottla_meters::Flow;
 use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
@@ -75,6 +75,12 @@ impl Partition {
             (state.leader() == Some(leader)).then(|| state.next_fetch(log, now)).flatten()
         })
         .flatten()
+    }
+
+    /// The fingerprint of the last record's epoch, until this leader has accepted the log (rule `divergence`).
+    pub(crate) fn uncompared_fingerprint(&self) -> Option<EpochFingerprint> {
+        let end = self.with_follower(|state, log| (!state.is_compared()).then_some(log.end))??;
+        self.log().fingerprint_of(self.log().epoch_at(end.plus(-1))?)
     }
 
     /// True if this replica is in the ISR.
@@ -201,11 +207,13 @@ impl Partition {
         let appended = !records.is_empty();
         // A mirror's leader empties its log before a gap that may hide markers, and so must this replica.
         // Else a producer's next marker would decide its open transaction (rule `mirrors`).
+        // Nor may a batch at the leader's start pass for the first of its epoch (rule `divergence`).
         let own_end = self.log().log_end_offset();
         if appended
             && leader_log_start >= own_end
             && self.log().log_start_offset() < own_end
-            && !self.log().open_transactions().is_empty()
+            && (self.log().latest_epoch() != Some(params.leader_epoch)
+                || !self.log().open_transactions().is_empty())
         {
             return Followed::AdvanceStart { appended: false, log_start: own_end };
         }
@@ -291,7 +299,16 @@ impl Partition {
         tracing::debug!(partition = %self.topic_partition, ?cut, "truncates as follower");
         let (Cut::To(offset) | Cut::FullyAndStartAt(offset)) = cut;
         let high_watermark = self.log().high_watermark();
-        if offset < high_watermark {
+        let is_forked = self.with_follower(|state, log| state.is_forked && offset < log.end);
+        if is_forked == Some(true) {
+            self.log().set_aside_from(offset).await?;
+            tracing::warn!(
+                partition = %self.topic_partition,
+                "the records from offset {offset} on were written under metadata that the controllers have lost, and \
+                 the leader has others: they are lost to consumers. `ottla dump-log` reads them from the files that \
+                 were set aside"
+            );
+        } else if offset < high_watermark {
             // After an unclean election, a leader's start on an old disk, or a takeover without this broker.
             self.log().set_aside_from(offset).await?;
             ottla_types::reached!("replication: a follower truncates committed records");

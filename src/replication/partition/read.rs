@@ -1,6 +1,7 @@
 //! Decides who may read up to which offset, and finds the offsets that readers ask for (rules `ends`,
 //! `divergence`, `joining`, `reading` and `tiering`).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -8,11 +9,11 @@ use parking_lot::RwLockReadGuard;
 
 use super::records::{Batches, ReadLimits, Records};
 use super::{Partition, Role, Standing};
-use crate::epochs::{EpochEnd, FetchPosition, check_leader_epoch, divergence};
+use crate::epochs::{EPOCH_GIVEN_TWICE, EpochEnd, FetchPosition, check_leader_epoch, divergence};
 use crate::leader::{FollowerFetch, FollowerProgress, LeaderState};
 use crate::throttle::Side;
 use crate::waiters::Interest;
-use ottla_log::{AbortedTransaction, FoundByTime, ReadError, ReadMode};
+use ottla_log::{AbortedTransaction, EpochFingerprint, FoundByTime, ReadError, ReadMode};
 use ottla_types::{
     BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TimestampMs, TopicId,
     TopicPartition, Unread,
@@ -124,11 +125,19 @@ impl FetchedPartition {
     }
 }
 
+/// The fingerprints of the epochs in which a follower's logs end, as far as it has sent them.
+pub type Fingerprints = BTreeMap<TopicPartition, EpochFingerprint>;
+
 /// The reader of a partition.
 #[derive(Debug, Clone)]
 pub(crate) enum Reader {
     /// A replica reads to the log's end, and only from the leader. Its fetches show its progress.
-    Follower { node: NodeId, broker_epoch: BrokerEpoch, since: Monotonic },
+    Follower {
+        node: NodeId,
+        broker_epoch: BrokerEpoch,
+        since: Monotonic,
+        fingerprints: Arc<Fingerprints>,
+    },
     /// A consumer reads what is committed. It may read from a follower if it sends a rack, even an
     /// empty one.
     Consumer { isolation: Isolation, rack: Option<Arc<str>>, every_batch: bool },
@@ -244,6 +253,7 @@ impl Partition {
             return Err(ErrorCode::InconsistentTopicId);
         }
         self.check_role(wanted.current_leader_epoch, reader)?;
+        self.check_fingerprint(reader)?;
         let diverging = self.check_position(wanted)?;
         let nothing = Records::none(wanted.fetch_offset);
         if diverging.is_some() {
@@ -359,6 +369,16 @@ impl Partition {
         Ok(diverging)
     }
 
+    /// Fails if a follower's last epoch has other records here (rule `divergence`).
+    fn check_fingerprint(&self, reader: &Reader) -> Result<(), ErrorCode> {
+        let Reader::Follower { fingerprints, .. } = reader else { return Ok(()) };
+        let Some(theirs) = fingerprints.get(&self.topic_partition) else { return Ok(()) };
+        match self.log().fingerprint_of(theirs.epoch()) {
+            Some(ours) if ours != *theirs => Err(EPOCH_GIVEN_TWICE),
+            Some(_) | None => Ok(()),
+        }
+    }
+
     /// True if the fetcher's records end where this log starts, in an epoch that is forgotten here. They may have diverged,
     /// so it must not join the ISR before it has dropped them (rule `divergence`).
     fn has_uncompared_records(&self, wanted: &FetchPartition) -> bool {
@@ -378,7 +398,7 @@ impl Partition {
         progress: bool,
     ) -> Result<Bounds, ErrorCode> {
         match reader {
-            Reader::Follower { node, broker_epoch, since } => {
+            Reader::Follower { node, broker_epoch, since, .. } => {
                 let fetch = FollowerFetch {
                     node: *node,
                     broker_epoch: *broker_epoch,

@@ -575,6 +575,13 @@ impl Cluster {
         });
     }
 
+    /// Gives the present leader epoch to another leader, as a controller does whose disk was restored.
+    pub(super) fn give_epoch_again(&self, leader: i32) {
+        self.change_orders(|state| {
+            (state.leader, state.isr) = (Some(NodeId(leader)), vec![NodeId(leader)]);
+        });
+    }
+
     fn change_orders(&self, change: impl FnOnce(&mut Registered)) {
         let (topic_id, mut state) = {
             let image = self.controller.image.lock();

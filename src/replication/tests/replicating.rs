@@ -4,7 +4,8 @@ use std::time::{Duration, Instant};
 
 use super::cluster::{Cluster, batch, eventually, idempotent, orders, settings};
 use crate::ReplicaOptions;
-use ottla_types::{ErrorCode, Offset, TopicPartition};
+use ottla_storage::Disk;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
 const SOON: Duration = Duration::from_secs(20);
 
@@ -78,6 +79,40 @@ async fn rule_joining_restarted_follower_rejoins_isr_with_new_broker_epoch() {
     let proposals = cluster.controller.proposals.lock();
     let joined = proposals.last().unwrap().isr.iter().find(|member| member.node.0 == 3).unwrap();
     assert_eq!(joined.broker_epoch, epoch);
+}
+
+#[tokio::test]
+async fn rule_divergence_records_of_an_epoch_that_was_given_twice_are_replaced() {
+    for is_checkpointed in [false, true] {
+        let mut cluster = Cluster::with_orders(1).await;
+        cluster.produce(1, 3, -1).await.unwrap();
+        cluster.until_same(&[1, 2, 3]).await;
+        cluster.kill(3).await;
+        cluster.withhold_from(1);
+        cluster.change(Some(2), &[2]);
+        cluster.publish_to(2);
+        cluster.until_leading(2).await;
+        for count in [2, 1] {
+            if is_checkpointed {
+                cluster.node(2).directory.checkpoint().await.unwrap();
+            }
+            cluster.produce(2, count, -1).await.unwrap();
+        }
+        cluster.kill(2).await;
+        cluster.give_epoch_again(1);
+        cluster.withhold_no_more();
+        cluster.publish();
+        eventually("epoch 1", || cluster.orders_on(1).leadership_epoch() == Some(LeaderEpoch(1)))
+            .await;
+        for _ in 0..4 {
+            cluster.produce(1, 1, -1).await.unwrap();
+        }
+        cluster.run(2).await;
+        eventually("node 2 to be in sync", || cluster.isr().contains(&2)).await;
+        cluster.until_same(&[1, 2]).await;
+        let files = cluster.machine(2).disk.list(cluster.log_on(2).path()).unwrap();
+        assert!(files.iter().any(|file| file.name.ends_with(".damaged")), "{files:?}");
+    }
 }
 
 #[tokio::test]

@@ -89,10 +89,14 @@ fn versions() -> ApiVersionsResponse {
 
 async fn fetch(replicas: &Replicas, request: FetchRequest) -> FetchResponse {
     let image = replicas.image();
-    let mut partitions = Vec::new();
+    let (mut partitions, mut fingerprints) = (Vec::new(), crate::Fingerprints::new());
     for topic in &request.topics {
         let known = image.topic_by_id(TopicId(topic.topic_id));
         let name = known.map_or("?", |known| known.name.as_str());
+        fingerprints.extend(topic.partitions.iter().filter_map(|it| {
+            let fingerprint = ottla_log::EpochFingerprint::from_field(it.epoch_fingerprint)?;
+            Some((TopicPartition::new(name, it.partition), fingerprint))
+        }));
         partitions.extend(topic.partitions.iter().map(|partition| FetchPartition {
             topic_partition: TopicPartition::new(name, partition.partition),
             topic_id: TopicId(topic.topic_id),
@@ -117,7 +121,7 @@ async fn fetch(replicas: &Replicas, request: FetchRequest) -> FetchResponse {
         every_batch: request.cluster_id.is_some(),
         partitions,
     };
-    let answers = replicas.fetch(spec).await;
+    let answers = replicas.fetch_comparing(spec, fingerprints, None, |_| Vec::new()).await;
     let answers = wanted.iter().zip(answers).map(|(wanted, fetched)| FetchableTopicResponse {
         topic_id: wanted.topic_id.0,
         partitions: vec![partition_data(wanted, fetched)],

@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use crate::dispatch::{Call, Handler, Outcome};
 use crate::leaders::Leaders;
 use crate::records::list_offsets::isolation;
+use ottla_log::EpochFingerprint;
 use ottla_metadata::MetadataSource;
 use ottla_node::background::lost_brokers::LostBrokers;
 use ottla_node::security::Rights;
@@ -129,6 +130,10 @@ impl Handler for Fetch {
                 let service = if reads_anywhere { Service::Reading } else { Service::Leading };
                 self.replicas.until_in(service, topic_partitions, spec.max_wait).await;
             }
+            let fingerprints = wanted.iter().filter_map(|it| {
+                it.epoch_fingerprint.map(|fingerprint| (it.topic_partition.clone(), fingerprint))
+            });
+            let fingerprints = fingerprints.collect();
             let join = |moved: &[usize]| {
                 let mut joining = self.sessions.lock().wake(session.session_id(), moved);
                 // What the client may not read any more is refused with its next request.
@@ -137,7 +142,8 @@ impl Handler for Fetch {
                 wanted.extend_from_slice(&joining);
                 joining.iter().map(to_fetch).collect()
             };
-            let mut fetched = self.replicas.fetch_beside_idle(spec, idle.as_deref(), join).await;
+            let mut fetched =
+                self.replicas.fetch_comparing(spec, fingerprints, idle.as_deref(), join).await;
             may.resize(wanted.len(), true);
             if replica.is_none()
                 && let Some(first) = fetched.first_mut()
@@ -246,6 +252,7 @@ impl Fetch {
                     fetch_offset: Offset(requested.fetch_offset),
                     log_start_offset: Offset(requested.log_start_offset),
                     last_fetched_epoch: LeaderEpoch(requested.last_fetched_epoch),
+                    epoch_fingerprint: EpochFingerprint::from_field(requested.epoch_fingerprint),
                     current_leader_epoch: LeaderEpoch(requested.current_leader_epoch),
                     max_bytes: requested.partition_max_bytes,
                 });
