@@ -147,6 +147,8 @@ impl Controller {
     /// Starts an election `after` that time if the leader is gone by then. The voters take turns,
     /// so that they do not split the vote.
     fn succeed(self: &Arc<Self>, directory_id: DirectoryId, after: Duration, between: Duration) {
+        // A candidate's votes must come back before anybody stands again.
+        let between = between + self.peers.round_trips.longest() * 2;
         let metrics = self.raft.metrics().borrow().clone();
         let membership = metrics.membership_config.membership();
         let survivors = || membership.voter_ids().filter(|voter| *voter != directory_id);
