@@ -18,6 +18,11 @@ use ottla_types::DirectoryId;
 const START_ANEW: &str = "set metadata.log.dir to an empty directory";
 
 impl Controller {
+    /// True if this process has started without metadata: the node is new, or its metadata was given up.
+    pub fn began_without_metadata(&self) -> bool {
+        self.history.began_empty
+    }
+
     /// Fails this node if it is the only voter, and a member has entries that it lacks.
     pub(super) fn fail_if_restored(&self) {
         let Some(lack) = self.history.lacks().pop() else { return };

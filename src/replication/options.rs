@@ -82,6 +82,11 @@ pub trait ReplicaHost: Send + Sync + 'static {
         self.is_live()
     }
 
+    /// True if this process has started without metadata. Its logs may then be of metadata that was given up.
+    fn began_without_metadata(&self) -> bool {
+        false
+    }
+
     /// True if other nodes are about to replace that broker, as far as this node knows.
     fn is_given_up(&self, _broker: &BrokerRegistration) -> bool {
         false

@@ -62,6 +62,8 @@ class Ours:
         # Some messages share structs.
         for other in re.findall(r"^use (?:super|crate::messages)::(\w+)::", source, re.M):
             self.structs = Ours(file.with_name(f"{other}.rs")).structs | self.structs
+        for own in re.findall(r"^use crate::own::(\w+)::", source, re.M):
+            self.structs = Ours(file.parent.with_name("own") / f"{own}.rs").structs | self.structs
 
     def fields(self, name: str, known: range) -> dict:
         found = {}

@@ -65,6 +65,10 @@ impl ReplicaHost for ThisBroker {
         self.lifecycle.is_live()
     }
 
+    fn began_without_metadata(&self) -> bool {
+        self.controller.began_without_metadata()
+    }
+
     fn is_given_up(&self, broker: &BrokerRegistration) -> bool {
         self.controller.has_disowned(broker.node_id, broker.incarnation)
     }

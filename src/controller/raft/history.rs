@@ -18,6 +18,8 @@ use ottla_types::DirectoryId;
 pub struct History {
     store: LogStore,
     was_only_voter: bool,
+    /// True if the log had no entry when this process started.
+    pub began_empty: bool,
     /// Has none for a member that has nothing which this node lacks.
     compared: Mutex<BTreeMap<DirectoryId, Option<Lack>>>,
     /// Where there are several voters, this takes the place of the comparison.
@@ -42,8 +44,8 @@ impl History {
     ) -> Result<History, StorageError> {
         let members = StorageHelper::new(&mut *store, state_machine).get_membership().await?;
         let was_only_voter = members.effective().voter_ids().eq([itself]);
-        let (compared, survey) = Default::default();
-        Ok(History { store: store.clone(), was_only_voter, compared, survey })
+        let (began_empty, (compared, survey)) = (store.last().is_none(), Default::default());
+        Ok(History { store: store.clone(), was_only_voter, began_empty, compared, survey })
     }
 
     pub fn was_only_voter(&self) -> bool {

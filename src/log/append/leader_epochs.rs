@@ -26,7 +26,7 @@ impl Log {
     fn begin(&self, epoch: LeaderEpoch) -> Result<(), StorageError> {
         let _writer = self.writer.lock();
         self.check_open()?;
-        self.epochs.write().assign(epoch, self.log_end_offset());
+        self.epochs.write().begin(epoch, self.log_end_offset());
         Ok(())
     }
 }

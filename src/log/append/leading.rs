@@ -218,7 +218,7 @@ impl Log {
             }
         }
         let published = batches.map(|batch| (&batch.header, &batch.bytes));
-        self.publish_all(writer, active.segment(), published, taken[0].at);
+        self.publish_all(writer, active.segment(), epoch, published, taken[0].at);
         for prepared in taken {
             if let AppendOrigin::Marker { raises_epoch } = prepared.origin {
                 let BatchHeader { producer_id, producer_epoch, .. } = prepared.batches[0].header;

@@ -226,7 +226,7 @@ impl Log {
             assign(&mut stamped[at..], batch.header.base_offset, epoch, None).map_err(invalid)?;
             batch.header.partition_leader_epoch = epoch;
         }
-        self.take_batches(writer, &Bytes::from(stamped), &run, self.shared.clock.wall())
+        self.take_batches(writer, &Bytes::from(stamped), &run, epoch, self.shared.clock.wall())
     }
 }
 

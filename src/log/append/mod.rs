@@ -74,7 +74,7 @@ impl Log {
                 false => AppendError::OffsetGap { expected, got: base_offset },
             });
         }
-        let info = self.take_batches(&mut writer, &records, &batches, now)?;
+        let info = self.take_batches(&mut writer, &records, &batches, epoch, now)?;
         drop(writer);
         self.flush_where_due(&self.config.load(), info.next_offset);
         Ok(info)
@@ -142,7 +142,7 @@ impl Log {
             begun.map_err(|error| StorageError::Poisoned(error.to_string()))
         };
         anew(&mut writer, first.base_offset)?;
-        let taken = self.take_batches(&mut writer, &records, &batches, now);
+        let taken = self.take_batches(&mut writer, &records, &batches, epoch, now);
         if taken.is_err() && !self.is_poisoned() {
             // Restore the previous state: empty, from its start on.
             anew(&mut writer, log_start)?;
@@ -151,12 +151,13 @@ impl Log {
         taken.inspect(|info| self.flush_where_due(&self.config.load(), info.next_offset))
     }
 
-    /// Writes and publishes a leader's batches behind the log's end.
+    /// Writes and publishes batches from the leader of `epoch` behind the log's end.
     fn take_batches(
         &self,
         writer: &mut Writer,
         records: &Bytes,
         batches: &[Batch],
+        epoch: LeaderEpoch,
         now: TimestampMs,
     ) -> Result<AppendInfo, AppendError> {
         let extent = Extent::of(batches.iter().map(|batch| &batch.header));
@@ -166,7 +167,7 @@ impl Log {
         // Nobody has looked into these records here.
         self.raise_flagged_end(extent.next_offset());
         let published = batches.iter().map(|batch| (&batch.header, &batch.bytes));
-        self.publish_all(writer, active.segment(), published, now);
+        self.publish_all(writer, active.segment(), epoch, published, now);
         let next_offset = extent.next_offset();
         self.set_log_end(next_offset);
         if writer.producers.has_passed_mirrored(next_offset) {
@@ -226,11 +227,12 @@ impl Log {
         Err(self.poison_unless_full(error).into())
     }
 
-    /// Publishes written batches in the log's state. The caller moves the log's end.
+    /// Publishes written batches from the leader of `epoch` in the log's state. The caller moves the log's end.
     pub(crate) fn publish_all<'a>(
         &self,
         writer: &mut Writer,
         segment: &Segment,
+        epoch: LeaderEpoch,
         batches: impl Iterator<Item = (&'a BatchHeader, &'a Bytes)>,
         now: TimestampMs,
     ) {
@@ -240,7 +242,9 @@ impl Log {
                 it.epoch == header.partition_leader_epoch && it.start_offset < header.base_offset
             };
             if !latest.is_some_and(continues) {
-                latest = self.note_leader_epoch(header, end);
+                // Only its own leader knows for certain where an epoch begins, and has cut this log there.
+                let adjoins = header.partition_leader_epoch == epoch && header.base_offset == end;
+                latest = self.note_leader_epoch(header, adjoins);
             }
             end = header.next_offset();
             segment.publish(header);
@@ -250,8 +254,8 @@ impl Log {
         }
     }
 
-    /// Notes the first batch of a leader epoch, written at `log_end`. Returns the latest epoch.
-    fn note_leader_epoch(&self, header: &BatchHeader, log_end: Offset) -> Option<EpochStart> {
+    /// Notes the first batch of a leader epoch. Returns the latest epoch.
+    fn note_leader_epoch(&self, header: &BatchHeader, adjoins: bool) -> Option<EpochStart> {
         let (epoch, mut epochs) = (header.partition_leader_epoch, self.epochs.write());
         if epochs.latest().is_some_and(|latest| latest.epoch > epoch) {
             // An epoch was assigned here that wrote nothing, and the leader's log has another one
@@ -261,7 +265,7 @@ impl Log {
         } else {
             epochs.assign(epoch, header.base_offset);
         }
-        if epochs.take_fingerprint(header, log_end) {
+        if epochs.take_fingerprint(header, adjoins) {
             self.ends.has_new_fingerprint.store(true, Ordering::Release);
         }
         epochs.latest()

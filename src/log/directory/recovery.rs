@@ -105,7 +105,6 @@ impl<'a> Recovery<'a> {
             transactions: Transactions::from_parts(ongoing, stored.aborted.iter().copied()),
             producers: Producers::from_parts(stored.producers.clone(), forgotten),
             last_epoch,
-            end: Offset(progress.recovery_point),
         };
         Self {
             shared,

@@ -8,7 +8,7 @@ use crate::known::producers::Producers;
 use crate::known::transactions::Transactions;
 use crate::segment::Segment;
 use ottla_record::{Batch, BatchHeader, HEADER_BYTES};
-use ottla_types::{LeaderEpoch, Offset, ProducerId, TimestampMs};
+use ottla_types::{LeaderEpoch, ProducerId, TimestampMs};
 
 /// The distance behind a cut-off batch within which another one is looked for.
 const MAX_SEARCHED_BYTES: u64 = 32 << 20;
@@ -23,8 +23,6 @@ pub(crate) struct Tail {
     pub(crate) transactions: Transactions,
     /// The epoch of the last batch that was read.
     pub(crate) last_epoch: Option<LeaderEpoch>,
-    /// The offset after that batch; at first the recovery point.
-    pub(crate) end: Offset,
 }
 
 impl Tail {
@@ -33,8 +31,7 @@ impl Tail {
         let header = &batch.header;
         self.last_epoch = Some(header.partition_leader_epoch);
         self.epochs.witness(header.partition_leader_epoch, header.base_offset);
-        self.epochs.take_fingerprint(header, self.end);
-        self.end = header.next_offset();
+        self.epochs.take_fingerprint(header, false);
         if with_producer && header.producer_id != ProducerId::NONE {
             let seen = seen_at(header.max_timestamp, now);
             let Tail { producers, transactions, .. } = self;

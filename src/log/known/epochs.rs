@@ -31,28 +31,26 @@ impl EpochEnd {
         EpochEnd { epoch: LeaderEpoch::NONE, end_offset: Offset::UNKNOWN };
 }
 
-/// An epoch, and a checksum of its first batch. It tells two epochs apart that got the same number, because the
+/// The first batch that a replica has seen of an epoch. It tells two epochs apart that got the same number, because the
 /// metadata was put back in time (rule `divergence`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct EpochFingerprint(pub i64);
+pub struct EpochFingerprint {
+    pub epoch: LeaderEpoch,
+    pub offset: Offset,
+    /// None if compaction has changed the batch, or the leader has yet to write it.
+    pub checksum: Option<u32>,
+    /// False if a deletion or compaction may have removed an earlier batch of the epoch.
+    pub is_first: bool,
+}
 
 impl EpochFingerprint {
-    fn of(header: &BatchHeader) -> Self {
-        let checksum = (i64::from(header.crc) ^ header.base_offset.0) & i64::from(u32::MAX);
-        Self(i64::from(header.partition_leader_epoch.0) << 32 | checksum)
-    }
-
-    pub fn epoch(self) -> LeaderEpoch {
-        i32::try_from(self.0 >> 32).map_or(LeaderEpoch::NONE, LeaderEpoch)
-    }
-
-    /// Reads a stored or sent field, in which 0 stands for none.
-    pub fn from_field(field: i64) -> Option<Self> {
-        (field != 0).then_some(Self(field))
-    }
-
-    pub fn to_field(fingerprint: Option<Self>) -> i64 {
-        fingerprint.map_or(0, |it| it.0)
+    /// True if the two cannot be of one epoch, although they have one number.
+    pub fn contradicts(self, other: Self) -> bool {
+        match self.offset.cmp(&other.offset) {
+            Ordering::Equal => self.checksum.zip(other.checksum).is_some_and(|(a, b)| a != b),
+            Ordering::Greater => self.is_first,
+            Ordering::Less => other.is_first,
+        }
     }
 }
 
@@ -60,7 +58,7 @@ impl EpochFingerprint {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EpochHistory {
     starts: Vec<EpochStart>,
-    /// Of the epochs whose first batch this replica has seen as it was written.
+    /// Epochs from Kafka, from release 0.3.0 or from remote storage have none.
     fingerprints: BTreeMap<LeaderEpoch, EpochFingerprint>,
 }
 
@@ -97,18 +95,29 @@ impl EpochHistory {
         true
     }
 
-    /// Takes the fingerprint of a batch that is written at `log_end`, if it is its epoch's first for certain: neither
-    /// a deletion nor compaction can have removed an earlier one, or changed this one. Returns true if so.
-    pub(crate) fn take_fingerprint(&mut self, header: &BatchHeader, log_end: Offset) -> bool {
-        let (epoch, start_offset) = (header.partition_leader_epoch, header.base_offset);
-        let is_first = self.latest() == Some(EpochStart { epoch, start_offset })
-            && start_offset == log_end
-            && (self.starts.len() > 1 || start_offset == Offset::ZERO)
-            && header.is_as_written();
-        if is_first {
-            self.fingerprints.insert(epoch, EpochFingerprint::of(header));
+    /// Does the same for an epoch in which this replica leads, and which so begins there for certain.
+    pub(crate) fn begin(&mut self, epoch: LeaderEpoch, offset: Offset) {
+        if self.assign(epoch, offset) {
+            self.fingerprints
+                .insert(epoch, EpochFingerprint { epoch, offset, checksum: None, is_first: true });
         }
-        is_first
+    }
+
+    /// Takes the fingerprint of a batch, if the latest epoch begins with it. `adjoins` is true if it comes from that
+    /// epoch's leader, and leaves no gap. Returns true if the history changed.
+    pub(crate) fn take_fingerprint(&mut self, header: &BatchHeader, adjoins: bool) -> bool {
+        let (epoch, offset) = (header.partition_leader_epoch, header.base_offset);
+        if self.latest() != Some(EpochStart { epoch, start_offset: offset }) {
+            return false;
+        }
+        let is_first = adjoins && self.starts.len() > 1;
+        let seen = EpochFingerprint { epoch, offset, checksum: None, is_first };
+        let known = self.fingerprints.entry(epoch).or_insert(seen);
+        let is_new = known.offset == offset && known.checksum.is_none();
+        if is_new {
+            known.checksum = header.is_as_written().then_some(header.crc);
+        }
+        is_new
     }
 
     pub(crate) fn fingerprints(&self) -> &BTreeMap<LeaderEpoch, EpochFingerprint> {
@@ -292,49 +301,60 @@ mod tests {
         assert_eq!(history, super::tests::history(&[(2, 5), (3, 8)]));
     }
 
-    /// Appends two records of `epoch` at `base` to a log that ends at `end`. Returns true if that gives a fingerprint.
-    fn append(history: &mut EpochHistory, epoch: i32, (end, base): (i64, i64), left: i32) -> bool {
-        let mut batch =
-            ottla_record::BatchBuilder::new(Offset(base)).leader_epoch(LeaderEpoch(epoch));
-        (0..2).for_each(|_| batch.push(ottla_types::TimestampMs(1), None, None, &[]).unwrap());
+    /// Appends two records of epoch 2 at `base` to a log that ends at `end`. Compaction has left `left` of them.
+    fn append(
+        history: &mut EpochHistory,
+        (end, base): (i64, i64),
+        left: i32,
+        time: i64,
+    ) -> EpochFingerprint {
+        let mut batch = ottla_record::BatchBuilder::new(Offset(base)).leader_epoch(LeaderEpoch(2));
+        (0..2).for_each(|_| batch.push(ottla_types::TimestampMs(time), None, None, &[]).unwrap());
         let header = BatchHeader::parse(&batch.build().unwrap()).unwrap();
-        history.assign(LeaderEpoch(epoch), Offset(base));
-        history.take_fingerprint(&BatchHeader { record_count: left, ..header }, Offset(end))
+        history.assign(LeaderEpoch(2), Offset(base));
+        history.take_fingerprint(&BatchHeader { record_count: left, ..header }, end == base);
+        history.fingerprints()[&LeaderEpoch(2)]
     }
 
     #[test]
-    fn fingerprint_is_taken_only_of_a_batch_that_is_its_epochs_first_for_certain() {
+    fn fingerprints_contradict_only_if_the_epoch_was_given_twice() {
+        let earlier = || history(&[(1, 0)]);
         let emptied = || {
-            let mut history = history(&[(1, 0)]);
+            let mut history = earlier();
             history.truncate_start(Offset(10));
             history
         };
-        for (case, mut history, epoch, offsets, left, is_taken) in [
-            ("a new log", history(&[]), 0, (0, 0), 2, true),
-            ("the next epoch", history(&[(1, 0)]), 2, (10, 10), 2, true),
-            ("a leader's", history(&[(1, 0), (2, 10)]), 2, (10, 10), 2, true),
-            ("the next epoch after retention", emptied(), 2, (10, 10), 2, false),
-            ("the same epoch after retention", emptied(), 1, (10, 10), 2, false),
-            ("the second batch", history(&[(1, 0), (2, 8)]), 2, (10, 10), 2, false),
-            ("a log that begins anew", history(&[]), 2, (10, 10), 2, false),
-            ("compaction has left a gap", history(&[(1, 0)]), 2, (10, 12), 2, false),
-            ("compaction has changed it", history(&[(1, 0)]), 2, (10, 10), 1, false),
-        ] {
-            assert_eq!(append(&mut history, epoch, offsets, left), is_taken, "{case}");
-            let kept = history.fingerprints().get(&LeaderEpoch(epoch)).map(|it| it.epoch().0);
-            assert_eq!(kept, is_taken.then_some(epoch), "{case}");
+        for mut leader in [earlier(), emptied()] {
+            leader.begin(LeaderEpoch(2), Offset(10));
+            let idle = leader.fingerprints()[&LeaderEpoch(2)];
+            let leaders = append(&mut leader, (10, 10), 2, 1);
+            // The follower's history, its end and the batch's offset, the records left, their time, the verdicts.
+            for (case, mut history, offsets, left, time, verdicts) in [
+                ("the same batch", earlier(), (10, 10), 2, 1, [false, false]),
+                ("the same after retention", emptied(), (10, 10), 2, 1, [false, false]),
+                ("compaction has changed it", earlier(), (10, 10), 1, 7, [false, false]),
+                ("compaction has left a gap", earlier(), (10, 12), 2, 7, [false, false]),
+                ("a log that begins anew", history(&[]), (12, 12), 2, 7, [false, false]),
+                ("another batch", earlier(), (10, 10), 2, 7, [false, true]),
+                ("another after retention", emptied(), (10, 10), 2, 7, [false, true]),
+                ("an earlier start", history(&[]), (8, 8), 2, 1, [true, true]),
+                ("a later start", earlier(), (12, 12), 2, 1, [true, true]),
+            ] {
+                let theirs = append(&mut history, offsets, left, time);
+                assert_eq!([idle, leaders].map(|it| it.contradicts(theirs)), verdicts, "{case}");
+            }
         }
     }
 
     #[test]
     fn fingerprint_outlasts_retention_and_goes_with_a_lost_tail() {
         let mut history = history(&[(1, 0)]);
-        append(&mut history, 2, (10, 10), 2);
+        let first = append(&mut history, (10, 10), 2, 1);
         let mut lost = history.clone();
         lost.drop_beyond(Offset(10));
         assert_eq!((lost.entries().len(), lost.fingerprints().len()), (2, 0));
         history.truncate_start(Offset(20));
-        assert_eq!(Vec::from_iter(history.fingerprints().keys()), [&LeaderEpoch(2)]);
+        assert_eq!(append(&mut history, (20, 20), 2, 7), first);
     }
 
     #[test]

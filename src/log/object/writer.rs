@@ -94,7 +94,7 @@ impl ObjectWriter {
         let epochs = epochs.map(|(epoch, at)| EpochEntry {
             epoch: epoch.0,
             start_offset: at.0,
-            fingerprint: 0,
+            ..EpochEntry::default()
         });
         let index = ObjectIndexEntry {
             topic_id: log.topic_id.0,

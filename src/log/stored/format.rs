@@ -4,9 +4,10 @@
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::known::epochs::EpochStart;
+use crate::known::epochs::{EpochFingerprint, EpochStart};
+use ottla_protocol::own::fingerprint::Fingerprint;
 use ottla_protocol::{Message, Reader, Str, Writer};
-use ottla_types::Offset;
+use ottla_types::{LeaderEpoch, Offset};
 
 /// The version in which everything is written.
 const VERSION: i16 = 0;
@@ -133,8 +134,8 @@ ottla_protocol::message! {
         epoch: i32 [0..];
         /// The log's end when the epoch began.
         start_offset: i64 [0..];
-        /// That of its first batch; 0 if it is unknown. Only the catalog has it.
-        fingerprint: i64 [0.., tag 0];
+        /// Only the catalog has it.
+        fingerprint: Fingerprint [0.., tag 0];
     }
 
     /// Some of the leader epochs of a log.
@@ -307,9 +308,30 @@ impl Progress {
     }
 }
 
+impl EpochFingerprint {
+    /// Reads a stored or sent field.
+    pub fn from_field(field: &Fingerprint) -> Option<Self> {
+        (field.epoch >= 0).then(|| Self {
+            epoch: LeaderEpoch(field.epoch),
+            offset: Offset(field.offset),
+            checksum: u32::try_from(field.checksum).ok(),
+            is_first: field.is_first,
+        })
+    }
+
+    pub fn to_field(fingerprint: Option<Self>) -> Fingerprint {
+        fingerprint.map_or_else(Fingerprint::default, |it| Fingerprint {
+            epoch: it.epoch.0,
+            offset: it.offset.0,
+            checksum: it.checksum.map_or(-1, i64::from),
+            is_first: it.is_first,
+        })
+    }
+}
+
 impl From<&EpochStart> for EpochEntry {
     fn from(start: &EpochStart) -> Self {
-        Self { epoch: start.epoch.0, start_offset: start.start_offset.0, fingerprint: 0 }
+        Self { epoch: start.epoch.0, start_offset: start.start_offset.0, ..Self::default() }
     }
 }
 

@@ -532,7 +532,7 @@ fn load_value(
                     let (epoch, start_offset) =
                         (LeaderEpoch(entry.epoch), Offset(entry.start_offset));
                     log.epochs.push(EpochStart { epoch, start_offset });
-                    let fingerprint = EpochFingerprint::from_field(entry.fingerprint);
+                    let fingerprint = EpochFingerprint::from_field(&entry.fingerprint);
                     log.fingerprints.extend(fingerprint.map(|it| (epoch, it)));
                 }
             }

@@ -5,6 +5,7 @@ use uuid::Uuid;
 use crate::ApiKey;
 use crate::codec::{Records, Str};
 use crate::message;
+use crate::own::fingerprint::Fingerprint;
 
 message! {
     /// Reads record batches from partitions.
@@ -57,8 +58,8 @@ message! {
         replica_directory_id: Uuid [17.., tag 0; ignorable];
         /// The follower's high watermark (KIP-1166).
         high_watermark: i64 [18.., tag 1; ignorable] = i64::MAX;
-        /// Ottla's own: tells the epoch of a follower's last record from another one of its number; 0: not checked.
-        epoch_fingerprint: i64 [12.., tag 10_000];
+        /// Ottla's own: tells the epoch of a follower's last record from another one of its number.
+        epoch_fingerprint: Fingerprint [12.., tag 10_000];
     }
 
     /// Partitions of one topic to remove from the session.

@@ -250,7 +250,7 @@ impl FollowerState {
                 ottla_types::reached!("replication: a leader epoch was given twice");
                 self.is_forked = true;
                 let before = our_end_of(LeaderEpoch(log.latest_epoch.0 - 1));
-                self.cut(before.end_offset.max(log.start), log)
+                self.cut(before.end_offset.max(Offset::ZERO), log)
             }
             (ErrorCode::OffsetOutOfRange, _) => {
                 self.phase = Phase::Locating;

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use super::{Partition, Role};
 use crate::follower::{Cut, FetchParams, FollowerFetchResponse, FollowerState, LogView, Step};
 use crate::throttle::Side;
-use ottla_log::{AppendError, EpochFingerprint, TruncateError};
+use ottla_log::{AppendError, EpochFingerprint, Log, TruncateError};
 use ottla_meters::Flow;
 use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
@@ -50,6 +50,11 @@ pub(crate) enum Followed {
     AdvanceStart { appended: bool, log_start: Offset },
 }
 
+/// The fingerprint of the epoch of a log's last record.
+pub(super) fn last_fingerprint(log: &Log) -> Option<EpochFingerprint> {
+    log.fingerprint_of(log.epoch_at(log.log_end_offset().plus(-1))?)
+}
+
 impl Partition {
     /// The leader that this replica follows, if it does.
     pub(crate) fn followed_leader(&self) -> Option<NodeId> {
@@ -79,8 +84,8 @@ impl Partition {
 
     /// The fingerprint of the last record's epoch, until this leader has accepted the log (rule `divergence`).
     pub(crate) fn uncompared_fingerprint(&self) -> Option<EpochFingerprint> {
-        let end = self.with_follower(|state, log| (!state.is_compared()).then_some(log.end))??;
-        self.log().fingerprint_of(self.log().epoch_at(end.plus(-1))?)
+        self.with_follower(|state, _| state.is_compared()).filter(|is_compared| !is_compared)?;
+        last_fingerprint(&self.log())
     }
 
     /// True if this replica is in the ISR.
@@ -167,6 +172,7 @@ impl Partition {
         let step = state.lock().drop_uncompared(step, view, self.log().high_watermark());
         match step {
             Step::Append { high_watermark, log_start } => {
+                self.is_doubtful.store(false, Ordering::Relaxed);
                 self.append_followed(state, params, followed.records, high_watermark, log_start)
             }
             Step::Truncate(cut) => Followed::Cut(cut),
@@ -299,13 +305,14 @@ impl Partition {
         tracing::debug!(partition = %self.topic_partition, ?cut, "truncates as follower");
         let (Cut::To(offset) | Cut::FullyAndStartAt(offset)) = cut;
         let high_watermark = self.log().high_watermark();
-        let is_forked = self.with_follower(|state, log| state.is_forked && offset < log.end);
-        if is_forked == Some(true) {
+        let is_doubtful = self.is_doubtful.load(Ordering::Relaxed)
+            || self.with_follower(|state, _| state.is_forked) == Some(true);
+        if is_doubtful && offset < self.log().log_end_offset() {
             self.log().set_aside_from(offset).await?;
             tracing::warn!(
                 partition = %self.topic_partition,
-                "the records from offset {offset} on were written under metadata that the controllers have lost, and \
-                 the leader has others: they are lost to consumers. `ottla dump-log` reads them from the files that \
+                "this log was written under metadata that is lost, so it is fetched again from offset \
+                 {offset} on. What the leader lacks is lost to consumers: `ottla dump-log` reads it from the files that \
                  were set aside"
             );
         } else if offset < high_watermark {

@@ -89,6 +89,9 @@ pub struct Partition {
     is_balanced: AtomicBool,
     /// True if this replica is in the ISR, by the newest registration.
     in_isr: AtomicBool,
+    /// True until a leader has accepted the log, if it may be of metadata that was given up. Then a tail that
+    /// diverges may have been committed, whatever high watermark was stored.
+    is_doubtful: AtomicBool,
     role: RwLock<Standing>,
     /// Held while the log is cut or the role changes. A replica that becomes leader waits for a cut
     /// under way, and is not cut afterwards.
@@ -174,6 +177,9 @@ impl Partition {
             topic_partition: log.topic_partition().clone(),
             topic_id: log.topic_id(),
             traffic: node.traffic.of(log.topic_partition()),
+            is_doubtful: AtomicBool::new(
+                node.host.began_without_metadata() && follow::last_fingerprint(&log).is_some(),
+            ),
             log: ArcSwap::new(log),
             node,
             proposals,

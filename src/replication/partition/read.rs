@@ -253,8 +253,8 @@ impl Partition {
             return Err(ErrorCode::InconsistentTopicId);
         }
         self.check_role(wanted.current_leader_epoch, reader)?;
-        self.check_fingerprint(reader)?;
-        let diverging = self.check_position(wanted)?;
+        let of_records = self.check_fingerprint(wanted, reader)?;
+        let diverging = self.check_position(wanted)?.or(of_records);
         let nothing = Records::none(wanted.fetch_offset);
         if diverging.is_some() {
             let bounds = self.bounds(wanted, reader, false)?;
@@ -369,14 +369,19 @@ impl Partition {
         Ok(diverging)
     }
 
-    /// Fails if a follower's last epoch has other records here (rule `divergence`).
-    fn check_fingerprint(&self, reader: &Reader) -> Result<(), ErrorCode> {
-        let Reader::Follower { fingerprints, .. } = reader else { return Ok(()) };
-        let Some(theirs) = fingerprints.get(&self.topic_partition) else { return Ok(()) };
-        match self.log().fingerprint_of(theirs.epoch()) {
-            Some(ours) if ours != *theirs => Err(EPOCH_GIVEN_TWICE),
-            Some(_) | None => Ok(()),
+    /// Compares the epoch of a follower's last record with ours of that number (rule `divergence`).
+    fn check_fingerprint(
+        &self,
+        wanted: &FetchPartition,
+        reader: &Reader,
+    ) -> Result<Option<EpochEnd>, ErrorCode> {
+        let Reader::Follower { fingerprints, .. } = reader else { return Ok(None) };
+        let Some(&theirs) = fingerprints.get(&self.topic_partition) else { return Ok(None) };
+        if self.log().fingerprint_of(theirs.epoch).is_some_and(|ours| ours.contradicts(theirs)) {
+            return Err(EPOCH_GIVEN_TWICE);
         }
+        // Its log may end in a later epoch without records, which proves nothing about those before.
+        self.check_position(&FetchPartition { last_fetched_epoch: theirs.epoch, ..wanted.clone() })
     }
 
     /// True if the fetcher's records end where this log starts, in an epoch that is forgotten here. They may have diverged,

@@ -195,6 +195,7 @@ pub(super) struct NodeWorld {
     /// In bytes a second.
     replication_rate: AtomicU64,
     moving_rate: AtomicU64,
+    began_without_metadata: bool,
 }
 
 impl ReplicaHost for NodeWorld {
@@ -218,6 +219,10 @@ impl ReplicaHost for NodeWorld {
 
     fn is_live(&self) -> bool {
         self.live.load(Ordering::SeqCst)
+    }
+
+    fn began_without_metadata(&self) -> bool {
+        self.began_without_metadata
     }
 }
 
@@ -250,6 +255,8 @@ pub(super) struct Cluster {
     /// The network by which followers connect.
     network: Arc<dyn Network>,
     next_topic: u128,
+    /// True if nodes start without metadata from now on.
+    pub(super) gives_metadata_up: bool,
 }
 
 pub(super) fn orders() -> TopicPartition {
@@ -293,6 +300,7 @@ impl Cluster {
             running: None,
         };
         let mut cluster = Self {
+            gives_metadata_up: false,
             controller: Arc::new(Controller {
                 image: Mutex::default(),
                 nodes: Mutex::default(),
@@ -354,6 +362,7 @@ impl Cluster {
         let world = Arc::new(NodeWorld {
             settings: self.settings.clone(),
             live: AtomicBool::new(true),
+            began_without_metadata: self.gives_metadata_up,
             replication_rate: AtomicU64::new(1),
             moving_rate: AtomicU64::new(u64::MAX),
         });

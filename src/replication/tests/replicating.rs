@@ -83,7 +83,9 @@ async fn rule_joining_restarted_follower_rejoins_isr_with_new_broker_epoch() {
 
 #[tokio::test]
 async fn rule_divergence_records_of_an_epoch_that_was_given_twice_are_replaced() {
-    for is_checkpointed in [false, true] {
+    // Node 1 writes so many records of epoch 0 that node 2 misses, and so many of its own epoch 1.
+    for (is_checkpointed, missed, own) in [(false, 0, 4), (true, 0, 4), (false, 4, 0), (true, 1, 4)]
+    {
         let mut cluster = Cluster::with_orders(1).await;
         cluster.produce(1, 3, -1).await.unwrap();
         cluster.until_same(&[1, 2, 3]).await;
@@ -99,12 +101,15 @@ async fn rule_divergence_records_of_an_epoch_that_was_given_twice_are_replaced()
             cluster.produce(2, count, -1).await.unwrap();
         }
         cluster.kill(2).await;
+        for _ in 0..missed {
+            cluster.produce(1, 1, 1).await.unwrap();
+        }
         cluster.give_epoch_again(1);
         cluster.withhold_no_more();
         cluster.publish();
-        eventually("epoch 1", || cluster.orders_on(1).leadership_epoch() == Some(LeaderEpoch(1)))
-            .await;
-        for _ in 0..4 {
+        let leads = || cluster.orders_on(1).leadership_epoch() == Some(LeaderEpoch(1));
+        eventually("epoch 1", leads).await;
+        for _ in 0..own {
             cluster.produce(1, 1, -1).await.unwrap();
         }
         cluster.run(2).await;
@@ -113,6 +118,39 @@ async fn rule_divergence_records_of_an_epoch_that_was_given_twice_are_replaced()
         let files = cluster.machine(2).disk.list(cluster.log_on(2).path()).unwrap();
         assert!(files.iter().any(|file| file.name.ends_with(".damaged")), "{files:?}");
     }
+}
+
+#[tokio::test]
+async fn rule_divergence_an_empty_epoch_that_was_given_twice_hides_no_divergence() {
+    let mut cluster = Cluster::with_orders(1).await;
+    cluster.produce(1, 3, -1).await.unwrap();
+    cluster.until_same(&[1, 2, 3]).await;
+    cluster.kill(3).await;
+    cluster.withhold_from(1);
+    cluster.change(Some(2), &[2]);
+    cluster.publish_to(2);
+    cluster.until_leading(2).await;
+    cluster.produce(2, 2, -1).await.unwrap();
+    cluster.change(None, &[2]);
+    cluster.change(Some(2), &[2]);
+    cluster.publish_to(2);
+    let leads = |cluster: &Cluster, node| {
+        cluster.orders_on(node).leadership_epoch() == Some(LeaderEpoch(3))
+    };
+    eventually("node 2 to lead again", || leads(&cluster, 2)).await;
+    cluster.kill(2).await;
+    cluster.produce(1, 2, 1).await.unwrap();
+    cluster.give_epoch_again(1);
+    cluster.withhold_no_more();
+    cluster.publish();
+    eventually("node 1 to lead again", || leads(&cluster, 1)).await;
+    cluster.gives_metadata_up = true;
+    cluster.run(2).await;
+    eventually("node 2 to be in sync", || cluster.isr().contains(&2)).await;
+    cluster.until_same(&[1, 2]).await;
+    // The kill has left its stored high watermark below those records.
+    let files = cluster.machine(2).disk.list(cluster.log_on(2).path()).unwrap();
+    assert!(files.iter().any(|file| file.name.ends_with(".damaged")), "{files:?}");
 }
 
 #[tokio::test]

@@ -94,7 +94,7 @@ async fn fetch(replicas: &Replicas, request: FetchRequest) -> FetchResponse {
         let known = image.topic_by_id(TopicId(topic.topic_id));
         let name = known.map_or("?", |known| known.name.as_str());
         fingerprints.extend(topic.partitions.iter().filter_map(|it| {
-            let fingerprint = ottla_log::EpochFingerprint::from_field(it.epoch_fingerprint)?;
+            let fingerprint = ottla_log::EpochFingerprint::from_field(&it.epoch_fingerprint)?;
             Some((TopicPartition::new(name, it.partition), fingerprint))
         }));
         partitions.extend(topic.partitions.iter().map(|partition| FetchPartition {

@@ -34,8 +34,8 @@ pub const BUGS: &[Bug] = &[
         breaks: "a leader does not tell where a follower's log has left its own (rule `divergence`, KIP-595)",
         edits: &[(
             "src/replication/partition/read.rs",
-            "let diverging = self.check_position(wanted)?;",
-            "let diverging = self.check_position(wanted)?.filter(|_| !PLANTED);",
+            "let diverging = self.check_position(wanted)?.or(of_records);",
+            "let diverging = self.check_position(wanted)?.or(of_records).filter(|_| !PLANTED);",
         )],
     },
     Bug {

@@ -252,7 +252,7 @@ impl Fetch {
                     fetch_offset: Offset(requested.fetch_offset),
                     log_start_offset: Offset(requested.log_start_offset),
                     last_fetched_epoch: LeaderEpoch(requested.last_fetched_epoch),
-                    epoch_fingerprint: EpochFingerprint::from_field(requested.epoch_fingerprint),
+                    epoch_fingerprint: EpochFingerprint::from_field(&requested.epoch_fingerprint),
                     current_leader_epoch: LeaderEpoch(requested.current_leader_epoch),
                     max_bytes: requested.partition_max_bytes,
                 });
