@@ -56,6 +56,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -73,6 +74,8 @@ public class OttlaCluster implements ClusterInstance {
     private final Map<Integer, Integer> brokerPorts = new TreeMap<>();
     private final Map<Integer, Integer> controllerPorts = new TreeMap<>();
     private final Map<Integer, Node> nodes = new TreeMap<>();
+    /** The controllers of combined nodes whose brokers are shut down. */
+    private final Map<Integer, Node> controllersLeft = new ConcurrentHashMap<>();
     private final Map<Integer, BrokerServer> views = new TreeMap<>();
     private final Mark mark = new Mark();
     private Path folder;
@@ -202,6 +205,7 @@ public class OttlaCluster implements ClusterInstance {
     @Override
     public void stop() {
         nodes.values().forEach(Node::kill);
+        controllersLeft.values().forEach(Node::kill);
         nodes.clear();
         views.clear();
         if (folder == null || !System.getProperty("keep", "").isEmpty())
@@ -216,6 +220,7 @@ public class OttlaCluster implements ClusterInstance {
     /** Kafka's broker listens when this returns, and some tests connect at once. */
     @Override
     public void startBroker(int id) {
+        Optional.ofNullable(controllersLeft.remove(id)).ifPresent(Node::stop);
         nodes.get(id).start();
         await("broker " + id + " listens", admin -> !isAlive(id) || listens(brokerPorts.get(id)));
     }
@@ -228,9 +233,18 @@ public class OttlaCluster implements ClusterInstance {
         }
     }
 
+    /** Kafka's test kit leaves the controller of a combined node running, and the other brokers need it. */
     @Override
     public void shutdownBroker(int id) {
+        boolean leavesController = controllerPorts.containsKey(id) && isAlive(id) && aliveBrokerIds().size() > 1;
         shutdown(id);
+        if (!leavesController)
+            return;
+        Map<String, String> properties = new HashMap<>(nodes.get(id).properties);
+        properties.put("process.roles", "controller");
+        properties.put("listeners", CONTROLLERS + "://localhost:" + controllerPorts.get(id));
+        controllersLeft.put(id, new Node(folder.resolve("controller-" + id), properties));
+        controllersLeft.get(id).start();
     }
 
     public void shutdown(int id) {
