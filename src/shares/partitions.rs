@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 
 use super::context::ShareContext;
@@ -75,6 +75,7 @@ pub struct SharePartitions {
     pub(super) context: Arc<ShareContext>,
     dead_letters: Arc<DeadLetters>,
     pub(super) sessions: Mutex<BTreeMap<SessionKey, Arc<ShareSession>>>,
+    pub(super) session_closed: watch::Sender<()>,
     loaded: Mutex<Loaded>,
     loading: Arc<Semaphore>,
     fetches: AtomicU64,
@@ -92,6 +93,7 @@ impl SharePartitions {
             context: Arc::new(context),
             dead_letters: Arc::new(dead_letters),
             sessions: Mutex::default(),
+            session_closed: watch::Sender::new(()),
             loaded: Mutex::default(),
             loading: Arc::new(Semaphore::new(MAX_LOADING)),
             fetches: AtomicU64::new(0),

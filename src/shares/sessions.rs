@@ -3,6 +3,8 @@
 
 use std::sync::Arc;
 
+use tokio::sync::watch;
+
 use super::partitions::{SessionKey, SharePartitions};
 use super::session::ShareSession;
 use crate::in_flight::ShareError;
@@ -79,7 +81,13 @@ impl SharePartitions {
             session.end();
             // Under the lock, or this could release what the member's next session has acquired.
             self.release_member(&session.group, &session.member);
+            self.session_closed.send_replace(());
         }
+    }
+
+    /// Returns a receiver that changes whenever a session is closed.
+    pub fn watch_closings(&self) -> watch::Receiver<()> {
+        self.session_closed.subscribe()
     }
 
     fn close_sessions_of(&self, connection_id: u64) {

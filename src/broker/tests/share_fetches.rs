@@ -265,6 +265,20 @@ async fn sessions_and_requests_are_bounded_whatever_a_client_names() {
         errors.push(member.connection.call(&request).await.unwrap().error_code);
     }
     assert_eq!(errors, [vec![0; 64], vec![ErrorCode::ShareSessionLimitReached.code()]].concat());
+    // A refusal that may wait comes as soon as another session is closed.
+    let patient = ShareFetchRequest { max_wait_ms: i32::MAX, ..request.clone() };
+    let others_come_and_go = async {
+        loop {
+            let mut other = queue.member("b").await;
+            let opening = ShareFetchRequest { max_wait_ms: 0, ..other.next_request(1) };
+            other.connection.call(&opening).await.unwrap();
+        }
+    };
+    let refusal = tokio::select! {
+        response = member.connection.call(&patient) => response.unwrap().error_code,
+        never = others_come_and_go => never,
+    };
+    assert_eq!(refusal, ErrorCode::ShareSessionLimitReached.code());
     request.group_id = Some("nobody-0".into());
     for index_of in [|number| number, |_| 0] as [fn(i32) -> i32; 2] {
         let partition = |number| ShareFetchPartition {

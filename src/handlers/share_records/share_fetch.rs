@@ -39,14 +39,14 @@ impl Handler for ShareFetchHandler {
     type Request = ShareFetchRequest;
 
     async fn handle(self: Arc<Self>, call: Call<ShareFetchRequest>) -> Outcome<ShareFetchResponse> {
-        let max_wait = max_wait(&call.request);
+        let (max_wait, mut closings) = (max_wait(&call.request), self.partitions.watch_closings());
         self.begin(call).unwrap_or_else(|error| {
             let (error_code, error_message) = error_fields(Some(&error));
             let response = ShareFetchResponse { error_code, error_message, ..Default::default() };
             match error.code {
-                // Clients ask again at once.
+                // Clients ask again at once, so the refusal waits until there may be room.
                 ErrorCode::ShareSessionLimitReached => Outcome::later(async move {
-                    tokio::time::sleep(max_wait).await;
+                    _ = tokio::time::timeout(max_wait, closings.changed()).await;
                     response
                 }),
                 _ => Outcome::Now(response),
