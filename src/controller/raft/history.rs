@@ -44,7 +44,8 @@ impl History {
     ) -> Result<History, StorageError> {
         let members = StorageHelper::new(&mut *store, state_machine).get_membership().await?;
         let was_only_voter = members.effective().voter_ids().eq([itself]);
-        let (began_empty, (compared, survey)) = (store.last().is_none(), Default::default());
+        let began_empty = store.last().is_none();
+        let (compared, survey) = Default::default();
         Ok(History { store: store.clone(), was_only_voter, began_empty, compared, survey })
     }
 

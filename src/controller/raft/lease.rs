@@ -35,7 +35,7 @@ struct LeaderTerm {
 }
 
 impl LeaderTerm {
-    /// True if the leader and the voters that `count` are a majority.
+    /// True if the leader and the voters that `counts` accepts are a majority.
     fn has_majority(&self, counts: impl Fn(DirectoryId) -> bool) -> bool {
         let counts = |voter: &&DirectoryId| **voter == self.itself || counts(**voter);
         // While the voters change there are two configurations, and a majority of each is needed.

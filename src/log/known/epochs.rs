@@ -7,6 +7,9 @@ use std::collections::BTreeMap;
 use ottla_record::BatchHeader;
 use ottla_types::{LeaderEpoch, Offset};
 
+/// The fingerprints of so many epochs are kept. They fit into one value of the catalog.
+const KEPT_FINGERPRINTS: usize = 128;
+
 /// A leader epoch and the first offset that it wrote, or would have written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EpochStart {
@@ -98,9 +101,18 @@ impl EpochHistory {
     /// Does the same for an epoch in which this replica leads, and which so begins there for certain.
     pub(crate) fn begin(&mut self, epoch: LeaderEpoch, offset: Offset) {
         if self.assign(epoch, offset) {
-            self.fingerprints
-                .insert(epoch, EpochFingerprint { epoch, offset, checksum: None, is_first: true });
+            self.fingerprint_or(EpochFingerprint { epoch, offset, checksum: None, is_first: true });
         }
+    }
+
+    /// Returns the fingerprint of the latest epoch, which is `seen` unless it has one.
+    fn fingerprint_or(&mut self, seen: EpochFingerprint) -> &mut EpochFingerprint {
+        if self.fingerprints.len() >= KEPT_FINGERPRINTS
+            && !self.fingerprints.contains_key(&seen.epoch)
+        {
+            self.fingerprints.pop_first();
+        }
+        self.fingerprints.entry(seen.epoch).or_insert(seen)
     }
 
     /// Takes the fingerprint of a batch, if the latest epoch begins with it. `adjoins` is true if it comes from that
@@ -111,8 +123,8 @@ impl EpochHistory {
             return false;
         }
         let is_first = adjoins && self.starts.len() > 1;
-        let seen = EpochFingerprint { epoch, offset, checksum: None, is_first };
-        let known = self.fingerprints.entry(epoch).or_insert(seen);
+        let known =
+            self.fingerprint_or(EpochFingerprint { epoch, offset, checksum: None, is_first });
         let is_new = known.offset == offset && known.checksum.is_none();
         if is_new {
             known.checksum = header.is_as_written().then_some(header.crc);

@@ -91,11 +91,7 @@ impl ObjectWriter {
             producers.set_mirrored(mirrored);
         }
         let epochs = candidate.epochs.iter();
-        let epochs = epochs.map(|(epoch, at)| EpochEntry {
-            epoch: epoch.0,
-            start_offset: at.0,
-            ..EpochEntry::default()
-        });
+        let epochs = epochs.map(|(epoch, at)| EpochEntry { epoch: epoch.0, start_offset: at.0 });
         let index = ObjectIndexEntry {
             topic_id: log.topic_id.0,
             partition: log.topic_partition.partition.0,

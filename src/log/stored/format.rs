@@ -134,14 +134,14 @@ ottla_protocol::message! {
         epoch: i32 [0..];
         /// The log's end when the epoch began.
         start_offset: i64 [0..];
-        /// Only the catalog has it.
-        fingerprint: Fingerprint [0.., tag 0];
     }
 
     /// Some of the leader epochs of a log.
     pub message Epochs (flexible 0) {
         /// Oldest first.
         entries: Vec<EpochEntry> [0..];
+        /// Those of the log's last epochs, in a value without entries.
+        fingerprints: Vec<Fingerprint> [0.., tag 0];
     }
 
     /// The part of a log that lies only in remote storage.
@@ -331,7 +331,7 @@ impl EpochFingerprint {
 
 impl From<&EpochStart> for EpochEntry {
     fn from(start: &EpochStart) -> Self {
-        Self { epoch: start.epoch.0, start_offset: start.start_offset.0, ..Self::default() }
+        Self { epoch: start.epoch.0, start_offset: start.start_offset.0 }
     }
 }
 

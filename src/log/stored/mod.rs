@@ -5,6 +5,7 @@
 //! L <topic id, 16 bytes> <partition, 4 bytes> i                          identity
 //!                                             p                          progress
 //!                                             e <chunk>                  leader epochs
+//!                                             e ffffffff                 the last ones' fingerprints
 //!                                             s <base offset>            one segment
 //!                                             x <base offset> <chunk>    the segment's marks
 //!                                             q <producer id>            one producer
@@ -110,7 +111,7 @@ pub(crate) fn put_log(batch: &mut CatalogBatch, id: TopicIdPartition, log: &Stor
     if let Some(progress) = &log.progress {
         batch.put(key_of(id, b'p', &[]), to_bytes(progress));
     }
-    put_epochs_of(batch, id, &log.epochs, &log.fingerprints);
+    put_epochs_of(batch, id, &log.epochs);
     for (base, entry) in &log.segments {
         batch.put(key_of(id, b's', &[&base.0.to_be_bytes()]), to_bytes(entry));
     }
@@ -175,26 +176,25 @@ pub(crate) fn put_progress(
 /// Puts the current leader epochs. A value that is not full is the last one.
 pub(crate) fn put_epochs(batch: &mut CatalogBatch, log: &Log) {
     let epochs = log.epochs.read();
-    put_epochs_of(batch, log.topic_id_partition(), epochs.entries(), epochs.fingerprints());
+    put_epochs_of(batch, log.topic_id_partition(), epochs.entries());
+    // Release 0.3.0 takes a key of another kind for damage.
+    let fingerprints =
+        epochs.fingerprints().values().map(|it| EpochFingerprint::to_field(Some(*it)));
+    let value = Epochs { entries: Vec::new(), fingerprints: fingerprints.collect() };
+    batch.put(key(log, b'e', &[&u32::MAX.to_be_bytes()]), to_bytes(&value));
 }
 
-fn put_epochs_of(
-    batch: &mut CatalogBatch,
-    id: TopicIdPartition,
-    epochs: &[EpochStart],
-    fingerprints: &BTreeMap<LeaderEpoch, EpochFingerprint>,
-) {
-    let entry = |start: &EpochStart| EpochEntry {
-        fingerprint: EpochFingerprint::to_field(fingerprints.get(&start.epoch).copied()),
-        ..start.into()
-    };
+fn put_epochs_of(batch: &mut CatalogBatch, id: TopicIdPartition, epochs: &[EpochStart]) {
     let mut chunks: Vec<&[EpochStart]> = epochs.chunks(EPOCHS_PER_VALUE).collect();
     if chunks.is_empty() {
         chunks.push(&[]);
     }
     for (number, chunk) in chunks.iter().enumerate() {
-        let entries = chunk.iter().map(entry).collect();
-        batch.put(key_of(id, b'e', &[&chunk_number(number)]), to_bytes(&Epochs { entries }));
+        let entries = chunk.iter().map(EpochEntry::from).collect();
+        batch.put(
+            key_of(id, b'e', &[&chunk_number(number)]),
+            to_bytes(&Epochs { entries, fingerprints: Vec::new() }),
+        );
     }
     batch.delete(key_of(id, b'e', &[&chunk_number(chunks.len())]));
 }
@@ -526,16 +526,15 @@ fn load_value(
         }
         (b'p', _) => log.progress = Some(from_bytes::<Progress>(value)?),
         (b'e', _) => {
-            let full = log.epochs.len().is_multiple_of(EPOCHS_PER_VALUE);
-            if full {
-                for entry in from_bytes::<Epochs>(value)?.entries {
-                    let (epoch, start_offset) =
-                        (LeaderEpoch(entry.epoch), Offset(entry.start_offset));
-                    log.epochs.push(EpochStart { epoch, start_offset });
-                    let fingerprint = EpochFingerprint::from_field(&entry.fingerprint);
-                    log.fingerprints.extend(fingerprint.map(|it| (epoch, it)));
-                }
+            let Epochs { entries, fingerprints } = from_bytes(value)?;
+            if log.epochs.len().is_multiple_of(EPOCHS_PER_VALUE) {
+                log.epochs.extend(entries.iter().map(|entry| {
+                    let start_offset = Offset(entry.start_offset);
+                    EpochStart { epoch: LeaderEpoch(entry.epoch), start_offset }
+                }));
             }
+            let fingerprints = fingerprints.iter().filter_map(EpochFingerprint::from_field);
+            log.fingerprints.extend(fingerprints.map(|it| (it.epoch, it)));
         }
         (b's', Some(base)) => {
             log.segments.insert(Offset(base), from_bytes::<SegmentEntry>(value)?);

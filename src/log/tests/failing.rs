@@ -205,6 +205,26 @@ fn rule_reigns_an_epoch_without_records_survives_a_crash() {
 }
 
 #[test]
+fn hundreds_of_epochs_and_the_last_ones_fingerprints_survive_a_crash() {
+    let world = World::new();
+    let (directory, log) = one_log(&world);
+    for epoch in (0..512).map(LeaderEpoch) {
+        log.assign_epoch_blocking(epoch).unwrap();
+        log.append_as_leader(batch(1), epoch, AppendOrigin::Client).unwrap();
+    }
+    directory.checkpoint_blocking().unwrap();
+    let fingerprints = |log: &crate::Log| -> Vec<_> {
+        (0..512).filter_map(|epoch| log.fingerprint_of(LeaderEpoch(epoch))).collect()
+    };
+    let (epochs, before) = (log.epochs(), fingerprints(&log));
+    assert_eq!((before.len(), before[0].epoch), (128, LeaderEpoch(384)));
+    assert!(before.iter().all(|it| it.is_first && it.checksum.is_some()));
+    let directory = world.crash(9).open();
+    let log = directory.log(&orders()).unwrap();
+    assert_eq!((log.epochs(), fingerprints(&log)), (epochs, before));
+}
+
+#[test]
 fn a_log_that_was_deleted_stays_deleted() {
     let world = World::new();
     let (directory, log) = one_log(&world);
