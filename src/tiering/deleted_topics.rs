@@ -31,7 +31,8 @@ pub(super) async fn run(context: &TieringContext, coordinator: &RemoteCoordinato
     // The deleted partitions whose folders are still to be swept, and when. The coordinator forgets them, and
     // nothing else proves their deletion.
     let mut unswept: BTreeMap<TopicIdPartition, Monotonic> = BTreeMap::new();
-    let mut is_reported = false;
+    // Each reason is reported, since an operator may have to remove one marker after the other.
+    let mut reported = None;
     let mut reported_lost = BTreeSet::new();
     loop {
         tokio::time::sleep(parts.live.current().remote.task_interval).await;
@@ -56,13 +57,13 @@ pub(super) async fn run(context: &TieringContext, coordinator: &RemoteCoordinato
             unswept.iter().filter(|(_, at)| **at <= now).map(|(it, _)| *it).collect();
         let failure = clean_up(context, coordinator, deleted).await;
         if let Some(reason) = &failure
-            && !is_reported
+            && failure != reported
         {
             tracing::warn!(
                 "objects of a deleted topic cannot be removed; it is tried again: {reason}"
             );
         }
-        is_reported = failure.is_some();
+        reported = failure;
         for partition in due {
             if let Err(error) = sweep::sweep_deleted(context, partition).await {
                 tracing::debug!(topic_id = %partition.topic_id, %error, "a deleted topic cannot be swept");

@@ -265,7 +265,7 @@ pub(super) async fn keep_marker(context: &TieringContext) {
 struct Run {
     /// The marker that it wrote last.
     latest: Option<String>,
-    /// True if the store may have markers of this disk.
+    /// True if the store may have markers of this disk, or its conflict, which stops all brokers' deletions.
     has_markers: bool,
     watched: Duration,
     has_watched: bool,
@@ -283,11 +283,13 @@ impl Run {
         if let Err(reason) = markers.check() {
             tracing::error!(store = %parts.bucket.url(), "this broker deletes no objects: {reason}");
         }
-        publish_conflict(parts, markers.check().is_err()).await?;
+        let has_copy = markers.check().is_err();
+        // Before the conflict is written: a store may carry out a write that it reports as failed.
+        self.has_markers = true;
+        publish_conflict(parts, has_copy).await?;
         // The original may have other settings than its clone.
         let longest = markers.known().map(|id| interval_of(id)).fold(interval, Duration::max);
         self.has_watched |= self.watched >= longest * WATCHED_INTERVALS;
-        self.has_markers = true;
         // It stays for one more interval: a listing may miss both a marker that comes and one that goes.
         let previous = self.latest.clone().filter(|_| is_needed);
         if is_needed {
@@ -303,7 +305,7 @@ impl Run {
                 let key = format!("{}/{id}", markers.folder);
                 parts.bucket.remove_marker(&key).await.map_err(in_store)?;
             }
-            self.has_markers = is_needed;
+            self.has_markers = is_needed || has_copy;
         }
         Ok(())
     }

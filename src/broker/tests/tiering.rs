@@ -648,7 +648,15 @@ async fn broker_deletes_no_object_while_a_copy_of_its_disk_has_a_marker_in_the_s
     store.tamper(&conflict, None);
     world.until_objects(&[1]).await;
 
+    // A broker without tiered topics still takes its conflict back, which stops the others.
+    store.tamper(&of_copy, Some(Bytes::new()));
     world.delete_topic().await;
+    let has_conflict = || store.objects().keys().any(|key| key.contains(".conflicts/"));
+    let is_idle = || {
+        has_conflict() && markers().iter().all(|it| *it == of_copy || it.contains(".conflicts/"))
+    };
+    until("the broker's last marker to go", async || is_idle().then_some(())).await;
+    store.tamper(&of_copy, None);
     until("an empty store", async || store.objects().is_empty().then_some(())).await;
     world.queue.node.stop().await;
 }
