@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 use super::context::ShareContext;
@@ -18,7 +18,9 @@ use crate::in_flight::{Acknowledgement, ShareError, ShareQueue, ShareTotals, Win
 use ottla_metadata::share_settings::ShareSettings;
 use ottla_replication::Partition;
 use ottla_types::share::SharePartitionKey;
-use ottla_types::{ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicIdPartition, TopicPartition};
+use ottla_types::{
+    ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicIdPartition, TopicPartition, watch,
+};
 
 /// The most share partitions that wait for their state at a time. Any client can name groups that do not
 /// exist. One with a long id counts as several.

@@ -3,13 +3,11 @@
 
 use std::sync::Arc;
 
-use tokio::sync::watch;
-
 use super::partitions::{SessionKey, SharePartitions};
 use super::session::ShareSession;
 use crate::in_flight::ShareError;
 use ottla_net::server::RequestContext;
-use ottla_types::ErrorCode;
+use ottla_types::{ErrorCode, watch};
 
 /// A client has one on each connection. No connection may use up those of the whole broker.
 const MAX_SESSIONS_OF_A_CONNECTION: usize = 64;

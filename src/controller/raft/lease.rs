@@ -190,16 +190,16 @@ mod tests {
         clock.advance(Duration::from_millis(300));
         assert!(lease.was_certain_at(3, clock.monotonic()).await);
         clock.advance(Duration::from_secs(1));
-        let asked = clock.monotonic();
+        let came = clock.monotonic();
         assert!(lease.is_held());
-        assert!(!lease.was_certain_at(3, asked).await, "the others' leases may be short");
+        assert!(!lease.was_certain_at(3, came).await, "the others' leases may be short");
         let answer = async {
             tokio::time::sleep(Duration::from_millis(400)).await;
             clock.advance(Duration::from_millis(400));
-            contacts.follows(member(3), asked);
+            contacts.follows(member(3), came);
         };
-        assert!(tokio::join!(lease.was_certain_at(3, asked), answer).0, "a late answer proves it");
-        assert!(!lease.was_certain_at(2, asked).await, "but not for an earlier term");
+        assert!(tokio::join!(lease.was_certain_at(3, came), answer).0, "a late answer proves it");
+        assert!(!lease.was_certain_at(2, came).await, "but not for an earlier term");
     }
 
     #[tokio::test]
