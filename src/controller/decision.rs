@@ -15,6 +15,7 @@ use crate::machine::{
     decide_once,
 };
 use crate::peer::Builds;
+use crate::peer::build::OFFLINE_LOGS;
 use crate::quorum_info;
 use crate::raft::types::{EntryData, EntryOutcome, Raft};
 use crate::tally::{Tally, Turns};
@@ -156,7 +157,11 @@ impl DecisionLoop {
         }
         self.liveness.live = self.leadership.live_brokers();
         self.liveness.silent = self.leadership.silent_brokers();
-        self.liveness.members = quorum_info::members(&self.raft.metrics().borrow(), &self.builds);
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow();
+        self.liveness.members = quorum_info::members(&metrics, &self.builds);
+        self.liveness.reporting_only_lost =
+            quorum_info::older_than(OFFLINE_LOGS, &metrics, &self.builds);
     }
 
     /// Decides the batch. Returns the version of the image that was decided on, the decided

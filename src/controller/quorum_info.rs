@@ -1,5 +1,6 @@
 //! The quorum as DescribeQuorum shows it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -129,6 +130,14 @@ pub fn members(metrics: &Metrics, builds: &Builds) -> Members {
         (node.node_id, build.map(|build| build.features))
     });
     known.collect()
+}
+
+/// Returns the members that are known not to speak `version` of the RPC between nodes.
+pub(crate) fn older_than(version: u16, metrics: &Metrics, builds: &Builds) -> BTreeSet<NodeId> {
+    let members = metrics.membership_config.nodes().filter(|(id, node)| {
+        !node.is_given_up() && build_of(**id, metrics, builds).is_some_and(|it| it.newest < version)
+    });
+    members.map(|(_, node)| node.node_id).collect()
 }
 
 /// One past `index`.

@@ -103,4 +103,9 @@ impl Partition {
     pub fn is_lost(&self) -> bool {
         self.leader.is_none() && self.isr.is_empty() && self.elr.is_empty()
     }
+
+    /// True if the partition is offline, and the replica on `node` can lead it only if its log is the longest.
+    pub fn compares_log_of(&self, node: NodeId) -> bool {
+        self.isr.is_empty() && self.is_replica(node) && !self.elr.contains(&node)
+    }
 }

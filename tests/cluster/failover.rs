@@ -82,6 +82,36 @@ fn twenty_broker_kills_under_load_lose_no_acknowledged_record() {
 }
 
 #[test]
+fn unclean_election_after_the_leaders_death_takes_the_longest_log() {
+    let mut cluster = Cluster::start(1, "");
+    (2..=4).for_each(|_| cluster.add_broker(""));
+    cluster.await_brokers(4);
+    cluster.ottla(&["topics", "--create", "--topic", TOPIC, "--replica-assignment", "2:3:4"]);
+    cluster.await_in_sync(TOPIC, 3);
+    // Broker 3 comes before broker 4 among the replicas, and misses all records.
+    cluster.terminate(3);
+    let load = Load::start(&cluster, TOPIC, 1, 2_000);
+    load.await_progress(500);
+    load.finish();
+    let end = |cluster: &Cluster| cluster.ottla(&["get-offsets", "--topic", TOPIC]);
+    let before = end(&cluster);
+    assert!(before.starts_with("kills:0:") && before != "kills:0:0\n", "{before}");
+    cluster.terminate(4);
+    cluster.await_in_sync(TOPIC, 1);
+    cluster.kill(2);
+    (3..=4).for_each(|id| cluster.spawn(id));
+    eventually("brokers 3 and 4 in service", || {
+        let mut ids: Vec<i32> = cluster.metadata()?.brokers().iter().map(|it| it.id()).collect();
+        ids.sort_unstable();
+        (ids == [1, 3, 4]).then_some(())
+    });
+    let elect = ["leader-election", "--election-type", "unclean", "--all-topic-partitions"];
+    eventually("an election", || cluster.ottla(&elect).contains("Successfully").then_some(()));
+    assert_eq!(cluster.leader(TOPIC, 0), 4);
+    eventually("all records", || (end(&cluster) == before).then_some(()));
+}
+
+#[test]
 fn produce_is_acknowledged_soon_after_the_leader_is_killed() {
     let mut cluster = cluster_with_topic();
     let load = Load::start(&cluster, TOPIC, PARTITIONS, 2_000);

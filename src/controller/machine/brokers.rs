@@ -224,7 +224,7 @@ pub(super) fn unregister(situation: &Situation<'_>, node: NodeId) -> Decision {
     draft.reply(Reply::Done)
 }
 
-/// Returns the lost partitions of which `node` has to report its log end
+/// Returns the offline partitions of which `node` has to report its log end
 /// ([`super::Command::ReportLogEnds`]). A replica that was no longer in sync may still have records
 /// that the replicas in sync have lost.
 pub fn awaits_log_end(
@@ -233,6 +233,6 @@ pub fn awaits_log_end(
 ) -> impl Iterator<Item = (&ottla_metadata::Topic, PartitionId, &Arc<Partition>)> {
     image
         .partitions()
-        .filter(move |(_, _, partition)| partition.is_lost() && partition.replicas.contains(&node))
+        .filter(move |(_, _, partition)| partition.compares_log_of(node))
         .map(|(topic, index, partition)| (&**topic, index, partition))
 }

@@ -1,9 +1,9 @@
-//! The logs among which a lost partition's leader is chosen.
+//! The logs among which an offline partition's leader is chosen, if no eligible replica can lead.
 
 use std::cmp::Reverse;
 
 use crate::machine::directories::lacks_directory;
-use crate::machine::situation::LogEnds;
+use crate::machine::situation::{LogEnds, ReportedLogEnd};
 use ottla_metadata::{Image, Partition, election};
 use ottla_types::{LeaderEpoch, NodeId, Offset};
 
@@ -19,6 +19,25 @@ pub(super) struct Candidate {
     is_same_log: bool,
 }
 
+/// Returns the replicas whose logs are compared: those of brokers in service.
+pub(super) fn reporters(image: &Image, partition: &Partition) -> impl Iterator<Item = NodeId> {
+    partition.replicas.iter().copied().filter(move |&node| {
+        partition.compares_log_of(node)
+            && (election::is_active_replica(image, partition, node)
+                || lacks_directory(image, partition, node))
+    })
+}
+
+/// Returns what the broker's present process has reported.
+pub(super) fn reported_end<'a>(
+    image: &Image,
+    ends: &'a LogEnds,
+    node: NodeId,
+) -> Option<&'a ReportedLogEnd> {
+    let broker_epoch = image.broker(node)?.broker_epoch;
+    ends.get(&node).filter(|end| end.broker_epoch == broker_epoch)
+}
+
 /// Returns the logs of the replicas in service, in the order of replicas. None until all have reported: one that
 /// had just left the ISR may have what all others have lost.
 pub(super) fn candidates(
@@ -27,13 +46,9 @@ pub(super) fn candidates(
     ends: &LogEnds,
 ) -> Option<Vec<Candidate>> {
     let mut candidates = Vec::new();
-    for &node in &partition.replicas {
+    for node in reporters(image, partition) {
+        let end = reported_end(image, ends, node)?;
         let is_in_place = election::is_active_replica(image, partition, node);
-        if !is_in_place && !lacks_directory(image, partition, node) {
-            continue;
-        }
-        let broker_epoch = image.broker(node)?.broker_epoch;
-        let end = ends.get(&node).filter(|end| end.broker_epoch == broker_epoch)?;
         // A log in another directory was moved there by hand, or is a new or an old one: the broker runs on the
         // wrong disk. Even a lone replica would then assign acknowledged offsets again.
         let is_same_log = is_in_place && !end.is_stand_in;

@@ -91,7 +91,7 @@ pub enum Command {
         /// The broker's registration.
         broker_epoch: BrokerEpoch,
     },
-    /// A broker reports where its logs of lost partitions end (see [`super::awaits_log_end`]), and those that
+    /// A broker reports where its logs of offline partitions end (see [`super::awaits_log_end`]), and those that
     /// were last in sync and have a later epoch than the metadata. Answer: Done.
     ReportLogEnds {
         node_id: NodeId,

@@ -61,7 +61,12 @@ impl Draft {
         partition: Partition,
         cause: Cause,
     ) {
-        if topic.partition(index).is_some_and(|before| before.is_lost()) && !partition.is_lost() {
+        // A partition that becomes lost is recovered at once, so only by brokers that still report.
+        let ends_reports = |before: &Arc<Partition>| {
+            before.isr.is_empty()
+                && (!partition.isr.is_empty() || before.is_lost() != partition.is_lost())
+        };
+        if topic.partition(index).is_some_and(ends_reports) {
             self.notes.push(Note::Settled { topic_id: topic.id, partition: index });
         }
         let state = Arc::new(partition);

@@ -69,7 +69,7 @@ fn elect_one(
     }
     if election == ElectionType::Unclean
         && let Some((next, cause)) =
-            recovery::force(situation, loads, (topic, wanted.partition, partition))
+            recovery::force(situation, loads, (topic, wanted.partition, partition))?
     {
         draft.push_partition(topic, wanted.partition, next, cause);
         return Ok(());

@@ -1,13 +1,14 @@
 //! Leaders for lost partitions: no replica is known to have all committed records, so the logs are compared
-//! (rule `eligible`).
+//! (rule `eligible`). So they are if an administrator gives up the eligible replicas of an offline partition.
 
-use crate::machine::candidates::{are_enough, candidates, longest};
+use crate::machine::candidates::{are_enough, candidates, longest, reported_end, reporters};
 use crate::machine::directories::{DirectoryLoads, lacks_directory, usable};
 use crate::machine::draft::Draft;
 use crate::machine::fencing::current;
 use crate::machine::settings::Settings;
 use crate::machine::{
-    Decision, LogEnd, LogEnds, Note, Reply, ReportedLogEnd, Situation, first_leaders, replicas,
+    ControllerRefusal, Decision, LogEnd, LogEnds, Note, Reply, ReportedLogEnd, Situation,
+    first_leaders, replicas,
 };
 use ottla_metadata::{Cause, Image, Partition, Topic, election};
 use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionId};
@@ -15,7 +16,7 @@ use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionId};
 /// The step by which a leader epoch passes that of a log. Other logs may have still later ones.
 const EPOCH_ROOM: i32 = 1_000;
 
-/// Takes in reports about lost partitions. The last one that a partition waits for brings its
+/// Takes in reports about offline partitions. The last one that a lost partition waits for brings its
 /// recovery. A log with a later epoch than the metadata's makes its partition lost (rule `reigns`).
 pub(super) fn report(
     situation: &Situation<'_>,
@@ -49,7 +50,7 @@ pub(super) fn report(
             let next = to_be_compared(partition, log.last_epoch);
             draft.push_partition(topic, index, next, Cause::Registered(node));
         }
-        if !partition.is_lost() || !is_its_log {
+        if !partition.compares_log_of(node) || !is_its_log {
             continue;
         }
         let known = situation.liveness.log_ends(topic.id, index);
@@ -82,7 +83,7 @@ pub(super) fn settle_reported(situation: &Situation<'_>, draft: &mut Draft) {
         let topic = situation.image.topic_by_id(key.topic_id);
         let found = topic.and_then(|topic| Some((topic, topic.partition(key.partition)?)));
         match found {
-            Some((topic, partition)) if partition.is_lost() => {
+            Some((topic, partition)) if partition.isr.is_empty() => {
                 recover(situation, draft, &mut loads, (topic, key.partition, partition), ends);
             }
             _ => {
@@ -102,6 +103,9 @@ fn recover(
     (topic, index, partition): (&Topic, PartitionId, &Partition),
     ends: &LogEnds,
 ) {
+    if !partition.is_lost() {
+        return;
+    }
     let image = situation.image;
     let Some(candidates) = candidates(image, partition, ends) else { return };
     let elected = if image.awaits_first_leader(topic.id, index) {
@@ -121,17 +125,38 @@ fn recover(
     }
 }
 
-/// The unclean election that an administrator asks for: the longest log leads, whoever is missing. None if the
-/// partition is not lost, or the logs are not reported yet.
+/// The unclean election that an administrator asks for: the longest log leads, whoever is missing. None if there is
+/// nothing to compare, or an earlier release will not report its log.
 pub(super) fn force(
     situation: &Situation<'_>,
     loads: &mut DirectoryLoads<'_>,
     (topic, index, partition): (&Topic, PartitionId, &Partition),
-) -> Option<(Partition, Cause)> {
-    let ends = situation.liveness.log_ends(topic.id, index).filter(|_| partition.is_lost())?;
-    let leader = longest(&candidates(situation.image, partition, ends)?)?;
-    let next = with_directories(situation.image, election::recover(partition, leader), loads);
-    Some((next, Cause::UncleanElection(leader)))
+) -> Result<Option<(Partition, Cause)>, ControllerRefusal> {
+    let (image, liveness) = (situation.image, situation.liveness);
+    if partition.elr.iter().any(|node| election::is_active_replica(image, partition, *node)) {
+        return Ok(None);
+    }
+    let no_ends = LogEnds::new();
+    let ends = liveness.log_ends(topic.id, index).unwrap_or(&no_ends);
+    if let Some(leader) = candidates(image, partition, ends).and_then(|it| longest(&it)) {
+        let next = with_directories(image, election::recover(partition, leader), loads);
+        return Ok(Some((next, Cause::UncleanElection(leader))));
+    }
+    let will_report =
+        |node: &NodeId| partition.is_lost() || !liveness.reporting_only_lost.contains(node);
+    let awaited = reporters(image, partition).find(|it| reported_end(image, ends, *it).is_none());
+    let can_compare = reporters(image, partition).count() > 1
+        && reporters(image, partition).all(|it| will_report(&it));
+    match awaited.filter(|_| can_compare) {
+        Some(node) => Err(ControllerRefusal::new(
+            ErrorCode::EligibleLeadersNotAvailable,
+            format!(
+                "Broker {node} has not yet reported where its log ends, and it may be the longest. \
+                 Try again in a few seconds, or stop that broker to elect without it"
+            ),
+        )),
+        None => Ok(None),
+    }
 }
 
 /// Gives other directories to the replicas whose own are gone, now that nothing waits for these.

@@ -80,13 +80,15 @@ pub struct Liveness {
     pub silent: BTreeSet<NodeId>,
     /// The features that the members of the quorum support. May be empty in tests.
     pub members: Members,
+    /// Brokers of releases that report the logs of a partition only once it has no ELR either.
+    pub(crate) reporting_only_lost: BTreeSet<NodeId>,
     unfenced_since: BTreeMap<NodeId, (BrokerEpoch, Monotonic)>,
     log_ends: BTreeMap<TopicIdPartition, LogEnds>,
     /// No lower producer id is given out.
     pub(super) producer_id_floor: i64,
 }
 
-/// The ends of one lost partition's logs, by broker.
+/// The ends of one offline partition's logs, by broker.
 pub type LogEnds = BTreeMap<NodeId, ReportedLogEnd>;
 
 /// The end of a log as a broker reported it. Greater is better: the last epoch counts first.
@@ -125,14 +127,14 @@ pub enum Note {
         /// The broker.
         node_id: NodeId,
     },
-    /// A broker reported where its log of a lost partition ends.
+    /// A broker reported where its log of an offline partition ends.
     LogEnd {
         node_id: NodeId,
         /// The broker's registration.
         broker_epoch: BrokerEpoch,
         log: LogEnd,
     },
-    /// The partition has a leader again, or is gone: reports about it are no longer needed.
+    /// The partition has a leader again, has become lost, or is gone: the reports about it so far no longer count.
     Settled {
         topic_id: TopicId,
         /// The partition's index in its topic.

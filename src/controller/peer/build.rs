@@ -49,7 +49,7 @@ pub const VERSIONS: &[Version] = &[
         number: AGREED_TIME,
         release: None,
         brought: "nodes agree on the time for retention; an only voter compares its log with the members'; \
-                  brokers ask for their last registration",
+                  brokers ask for their last registration, and report their logs of offline partitions",
     },
 ];
 
@@ -70,6 +70,9 @@ pub const COMPARED_LOGS: u16 = 8;
 
 /// The first version in which brokers ask for their last registration, to recognise old copies of their disks.
 pub const OLD_COPIES: u16 = 8;
+
+/// The first version in which brokers report their logs of every offline partition, for an unclean election.
+pub const OFFLINE_LOGS: u16 = 8;
 
 /// A node's description of its build, sent to every node that it meets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,6 +4,8 @@
 //! one, unless it was in sync: then there should be a log. After a takeover from Kafka
 //! this is how all partitions get their first leaders.
 //!
+//! While an offline partition still has an ELR, the other replicas report too: an unclean election takes the longest.
+//!
 //! It also reports a log with a later epoch than the metadata's, which would refuse all writes (rule `reigns`).
 
 use std::collections::BTreeSet;
@@ -22,6 +24,9 @@ use ottla_types::{
 
 /// The controller's time to answer, and the pause before the next try.
 const PATIENCE: Duration = Duration::from_secs(2);
+
+/// Spaces the reports that no recovery waits for. While a cluster starts, the metadata changes all the time.
+const LEAST_PAUSE: Duration = Duration::from_millis(200);
 
 /// The most logs in one report, so that it stays far below the size of a frame.
 const LOGS_IN_REPORT: usize = 10_000;
@@ -45,7 +50,7 @@ pub struct LogEndReports {
 }
 
 impl LogEndReports {
-    /// Reports this broker's lost partitions until they are recovered.
+    /// Reports this broker's offline partitions until they have leaders.
     pub async fn run(self) {
         let mut versions = self.metadata.subscribe();
         let mut explain_at = None;
@@ -56,8 +61,9 @@ impl LogEndReports {
         loop {
             versions.borrow_and_update();
             let image = self.metadata.image();
-            let lost = awaited(&image, self.node_id, &self.directories);
-            let logs = [lost.as_slice(), &self.ahead(&image, &mut unchecked)].concat();
+            let mut logs = awaited(&image, self.node_id, &self.directories);
+            let lost: Vec<_> = logs.iter().filter(|log| is_lost(&image, log)).cloned().collect();
+            logs.extend(self.ahead(&image, &mut unchecked));
             drop(image);
             if lost.is_empty() {
                 explain_at = None;
@@ -78,8 +84,11 @@ impl LogEndReports {
                 explain_at = Some(now.plus(EXPLAIN_EVERY));
                 self.explain(&lost);
             }
+            if lost.is_empty() {
+                tokio::time::sleep(LEAST_PAUSE).await;
+            }
             // The controller keeps reports only in memory, so they are repeated while a partition
-            // stays lost.
+            // stays offline.
             let _ = tokio::time::timeout(PATIENCE, versions.changed()).await;
         }
     }
@@ -105,7 +114,9 @@ impl LogEndReports {
                 })
                 .peekable();
             let is_ahead = logs.peek().is_some();
-            if !known.is_lost() && known.last_in_sync().any(|it| it == self.node_id) {
+            if !known.compares_log_of(self.node_id)
+                && known.last_in_sync().any(|it| it == self.node_id)
+            {
                 ahead
                     .extend(logs.find(|it| known.directory_of(self.node_id) == Some(it.directory)));
             }
@@ -178,7 +189,8 @@ pub fn lacking_logs(image: &Image, node: NodeId, directories: &[Arc<LogDirectory
         let is_missing = log.last_epoch == LeaderEpoch::NONE
             || log.log_end < Offset::ZERO
             || partition.directory_of(node) != Some(log.directory);
-        (is_missing && partition.last_known_elr.contains(&node)).then(|| name_of(image, &log))?
+        let is_awaited = partition.is_lost() && partition.last_known_elr.contains(&node);
+        (is_missing && is_awaited).then(|| name_of(image, &log))?
     });
     lacking.collect()
 }
@@ -188,6 +200,11 @@ fn is_outsider(image: &Image, node: NodeId, topic: TopicId, index: PartitionId) 
     let partition = image.topic_by_id(topic).and_then(|it| it.partition(index));
     image.awaits_first_leader(topic, index)
         && partition.is_some_and(|it| !it.last_known_elr.contains(&node))
+}
+
+fn is_lost(image: &Image, log: &LogEnd) -> bool {
+    let partition = image.topic_by_id(log.topic_id).and_then(|it| it.partition(log.partition));
+    partition.is_some_and(|it| it.is_lost())
 }
 
 fn name_of(image: &Image, log: &LogEnd) -> Option<String> {

@@ -251,6 +251,67 @@ fn a_disk_is_given_up_by_an_unclean_election_and_the_longest_log_leads() {
     assert_eq!(world.state().0, 1);
 }
 
+/// Broker 1 was the last in sync, and is dead. Broker 2 left the ISR long before broker 3, which has lost power.
+fn only_eligible_replica_is_dead() -> World {
+    let mut world = World::of(3).with_topic();
+    for node in [2, 3, 1] {
+        world.fence(node);
+    }
+    for node in [2, 3] {
+        world.start(node, PreviousRun::Unclean);
+    }
+    assert_eq!(world.state(), (-1, vec![], vec![1], vec![3]));
+    world
+}
+
+fn elect_uncleanly(world: &mut World) -> Result<(), String> {
+    let election = Command::ElectLeaders { election: ElectionType::Unclean, partitions: None };
+    let Reply::ElectedLeaders(mut results) = world.run(election) else { panic!("no election") };
+    results.remove(0).result.map_err(|refusal| format!("{refusal:?}"))
+}
+
+#[test]
+fn rule_eligible_unclean_election_takes_the_longest_log_while_a_dead_broker_is_eligible() {
+    for (two, three, leader) in [(100, 900, 3), (900, 100, 2)] {
+        let mut world = only_eligible_replica_is_dead();
+        let awaited = [1, 2, 3].map(|node| awaits_log_end(&world.image, NodeId(node)).count());
+        assert_eq!(awaited, [0, 1, 1]);
+        report(&mut world, 2, 0, two);
+        let refusal = elect_uncleanly(&mut world).unwrap_err();
+        assert!(refusal.contains("Broker 3 has not yet reported"), "{refusal}");
+        report(&mut world, 3, 0, three);
+        world.pass(Duration::from_secs(60));
+        assert_eq!(world.state().0, -1, "only an administrator gives broker 1 up");
+        elect_uncleanly(&mut world).unwrap();
+        assert_eq!(world.state(), (leader, vec![leader], vec![], vec![]));
+        assert_eq!(world.partition().recovery, LeaderRecoveryState::Recovering);
+        assert_eq!(world.liveness.reported().count(), 0);
+    }
+}
+
+#[test]
+fn unclean_election_awaits_no_report_of_a_lone_replica_or_an_earlier_release() {
+    let mut world = only_eligible_replica_is_dead();
+    world.fence(2);
+    elect_uncleanly(&mut world).unwrap();
+    assert_eq!(world.state().0, 3);
+    let mut world = only_eligible_replica_is_dead();
+    world.liveness.reporting_only_lost.insert(NodeId(3));
+    elect_uncleanly(&mut world).unwrap();
+    assert_eq!(world.state().0, 2);
+}
+
+#[test]
+fn log_end_reports_are_dropped_when_the_eligible_replica_returns() {
+    for (is_whole, leader) in [(true, 1), (false, -1)] {
+        let mut world = only_eligible_replica_is_dead();
+        report(&mut world, 3, 0, 900);
+        assert_eq!(world.liveness.reported().count(), 1);
+        world.start(1, if is_whole { world.died(1) } else { PreviousRun::Unclean });
+        assert_eq!((world.state().0, world.liveness.reported().count()), (leader, 0));
+    }
+}
+
 #[test]
 fn rule_eligible_log_on_another_disk_may_be_an_old_one_and_waits_for_an_unclean_election() {
     for replicas in [&[1][..], &[1, 2, 3]] {
