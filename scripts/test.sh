@@ -39,10 +39,10 @@ format() { cargo fmt --all --check; }
 
 lint() { cargo clippy --locked --all-targets --quiet -- -D warnings; }
 
-# The scripts' linters, and what the scripts do when a test fails.
+# The scripts' linters, what the scripts do when a test fails, and the manual's links.
 scripts() {
   command -v python3 >/dev/null || { skip 'scripts: no python3 on this machine'; return; }
-  ./scripts/lint-scripts.sh && ./tests/steady_test.py
+  ./scripts/lint-scripts.sh && ./tests/steady_test.py && ./tests/docs/check_pages.py
 }
 
 # Runs tests; those that fail, twice more.

@@ -186,10 +186,12 @@ fn architecture_lists_the_crates_by_layer() {
 }
 
 #[test]
-fn files_and_tests_that_extending_md_names_exist() {
-    hold_against_the_source("docs/extending.md", |page, sources| {
-        pages::named_files_and_tests(page, sources, &read_folder("tests"))
-    });
+fn files_and_tests_that_the_readme_and_extending_md_name_exist() {
+    for page in ["README.md", "docs/extending.md"] {
+        hold_against_the_source(page, |page, sources| {
+            pages::named_files_and_tests(page, sources, &read_folder("tests"))
+        });
+    }
 }
 
 #[test]
