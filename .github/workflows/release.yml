@@ -48,7 +48,7 @@ jobs:
           sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
           sudo apt-get update
           sudo apt-get install --yes rpm mmdebstrap umoci skopeo debootstrap debian-archive-keyring systemd-container bubblewrap
-      - run: ./scripts/package.sh --target ${{ matrix.target }} deb rpm tar image wheel npm
+      - run: ./scripts/package.sh --target ${{ matrix.target }} deb rpm tar image wheel npm --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       # The binary of the last release is built here, so that root finds it.
       - run: |
           tests/upgrade/released.sh
@@ -63,7 +63,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       # The linker signs the binary for arm64 as macOS requires. It is not notarised.
-      - run: ./scripts/package.sh tar wheel npm
+      - run: ./scripts/package.sh tar wheel npm --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - run: >-
           PACKAGES=target/packages PYTHONPATH=tests/clients python3 tests/packages/main.py
           wheel_runs_dev_in_a_fresh_environment npm_package_runs_dev_in_an_empty_folder
@@ -120,13 +120,12 @@ jobs:
           gh release upload "$GITHUB_REF_NAME" --clobber target/packages/*
       - uses: pypa/gh-action-pypi-publish@release/v1
         with: { packages-dir: wheels, skip-existing: true }
+      # Trusted publishing needs npm 11.5.1, which Node.js 24 brings.
+      - uses: actions/setup-node@v4
+        with: { node-version: 24, check-latest: true }
       # The platforms first: the package that people name depends on them.
       - name: Publish for npm
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
         run: |
-          registry=$(npm config get registry)
-          npm config set "${registry#https:}:_authToken" "$NPM_TOKEN"
           for package in ./target/packages/ottla-npm-{linux,darwin}-*.tgz "./target/packages/ottla-npm-$VERSION.tgz"; do
             name=$(tar -xOf "$package" package/package.json | jq -r .name)
             [ -n "$(npm view "$name@$VERSION" version)" ] || npm publish --access public "$package"

@@ -51,7 +51,10 @@ def npm_name(target: Target) -> str:
 def npm(payload: Payload, work: Path, out: Path) -> list[Path]:
     """The platform's package, and the one that people name. npm installs only the optional dependency that fits."""
     target, platform, front = payload.target, work / "platform", work / "front"
-    shared = {"version": VERSION, "description": DESCRIPTION, "license": LICENCE}
+    shared: dict[str, object] = {"version": VERSION, "description": DESCRIPTION, "license": LICENCE}
+    if payload.repository:
+        # Trusted publishing refuses a package that does not name the workflow's repository.
+        shared["repository"] = {"type": "git", "url": f"git+{payload.repository.rstrip('/')}.git"}
     copy(payload.binary, platform / "bin/ottla", 0o755)
     payload.install_legal(platform)
     own = {"name": npm_name(target), **shared, "os": [target.os], "cpu": [node_cpu(target)], "preferUnplugged": True}

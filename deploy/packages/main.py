@@ -48,7 +48,7 @@ def options() -> argparse.Namespace:
     parser.add_argument("--profile", default="dist", help="Cargo's profile; default: dist")
     parser.add_argument("--out", type=Path, default=project.BUILD / "packages", help="default: target/packages")
     parser.add_argument("--tag", help="fail unless Cargo.toml, the changelog and the chart agree with this tag")
-    parser.add_argument("--repository", metavar="URL", help="where releases are published; the formula needs it")
+    parser.add_argument("--repository", metavar="URL", help="where releases are published; the formula needs it, and npm to publish")
     parser.add_argument("--image", metavar="REGISTRY/NAME", help="where the image is published; the chart's default")
     given = parser.parse_args()
     for name in given.formats:
@@ -86,7 +86,7 @@ def pack_binaries(given: argparse.Namespace, formats: list[str], out: Path) -> N
     with tempfile.TemporaryDirectory() as work:
         manuals = binaries.write_manuals(targets[0], built[targets[0]], Path(work, "manuals"))
         for target in targets:
-            payload = Payload(target, built[target], manuals)
+            payload = Payload(target, built[target], manuals, given.repository)
             made = [payload.write_sbom(out)]
             for name in formats:
                 made += OF_BINARY[name][0](payload, Path(tempfile.mkdtemp(dir=work)), out)

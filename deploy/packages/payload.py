@@ -17,8 +17,8 @@ SETTINGS_HEADER = """\
 
 
 class Payload:
-    def __init__(self, target: Target, binary: Path, manuals: Path):
-        self.target, self.binary, self.manuals = target, binary, manuals
+    def __init__(self, target: Target, binary: Path, manuals: Path, repository: str | None):
+        self.target, self.binary, self.manuals, self.repository = target, binary, manuals, repository
         crates = contents.crates(target)
         musl = {"musl": file for file in TOOLS.glob("lib/*/site-packages/ziglang/lib/libc/musl/COPYRIGHT")}
         self.sbom = contents.sbom(target, crates)
