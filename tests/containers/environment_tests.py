@@ -246,7 +246,7 @@ def test_projects_compose_file(network):
 
 def test_three_closed_nodes_start_as_installing_md_and_its_compose_file_say(network):
     project = Path(__file__).resolve().parents[2]
-    section = (project / "docs/installing.md").read_text().partition("## Three closed nodes")[2]
+    section = (project / "docs/installing.md").read_text().partition("## A secured three-node cluster")[2]
     making, creating = map(textwrap.dedent, re.findall(r"(?:^    .*\n)+", section, re.MULTILINE)[:2])
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run(["sh", "-ec", making], cwd=folder, check=True, capture_output=True)

@@ -1,4 +1,4 @@
-"""docs/security.md, and what docs/metrics.md says about access rules."""
+"""docs/security.md, and what docs/metrics.md says about ACLs."""
 
 import base64
 import re
@@ -8,7 +8,7 @@ from page import Page
 from waiting import until
 
 PAGE, METRICS = Page("security.md"), Page("metrics.md")
-CLOSED_NODE = PAGE.block("process.roles=")
+SECURED_NODE = PAGE.block("process.roles=")
 CLIENT = PAGE.block("security.protocol=SASL_SSL")
 REFUSED = "AUTHORIZATION_FAILED"
 
@@ -36,9 +36,9 @@ def consume(user: str) -> str:
     return f"ottla console-consumer --topic orders --group billing --from-beginning --max-messages 1 --command-config {user}.properties"
 
 
-def closed_node(here: Machines) -> None:
+def secured_node(here: Machines) -> None:
     make_certificates(here)
-    here.configure(1, CLOSED_NODE)
+    here.configure(1, SECURED_NODE)
     here.configure(1, PAGE.line("ottla.http.listeners=https"))
     here.configure(1, PAGE.block("delegation.token.secret.key="))
     here.start(1)
@@ -50,7 +50,7 @@ def closed_node(here: Machines) -> None:
     here.run("ottla topics --create --topic orders")
 
 
-def access_rules(here: Machines) -> None:
+def acls(here: Machines) -> None:
     here.run(produce("ada"), REFUSED, code=1)
     here.run(PAGE.line("ottla acls --add --allow-principal User:ada"))
     here.run(PAGE.line("ottla acls --add --allow-principal User:bob"))
@@ -78,12 +78,12 @@ def delegation_tokens(here: Machines) -> None:
 
 def scraping(here: Machines) -> None:
     user, password = re.search(r"username: (\S+), password: (\S+) ", METRICS.text).groups()
-    signed_in = {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
+    credentials = {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
     assert here.get(1, "/metrics")[0] == 401 and here.get(1, "/readyz")[0] == 200
     here.run(METRICS.line("ottla configs"))
-    until("a user without the right to be refused", lambda: here.get(1, "/metrics", signed_in)[0] == 403)
+    until("a user without the permission to be refused", lambda: here.get(1, "/metrics", credentials)[0] == 403)
     here.run(METRICS.line("ottla acls"))
-    until("the metrics", lambda: "ottla_node_ready 1" in here.get(1, "/metrics", signed_in)[1])
+    until("the metrics", lambda: "ottla_node_ready 1" in here.get(1, "/metrics", credentials)[1])
     here.run(METRICS.line("ottla mirror status"), "Nothing is mirrored")
     here.run(METRICS.line("ottla remote --describe"), "no topic is tiered")
 
@@ -103,7 +103,7 @@ def jaas_file(here: Machines) -> None:
     here.run(PAGE.line("KAFKA_OPTS=-Djava.security.auth.login.config=client.jaas"), "orders")
 
 
-def certificates_of_clients(here: Machines) -> None:
+def client_certificates(here: Machines) -> None:
     """The page's second command makes ada's certificate, too."""
     command = PAGE.line("openssl req -x509 -CA").replace("/O=Shop/CN=node-1", PAGE.line("/O=Shop/CN=ada"))
     here.run(command.replace("node.", "ada.") + " && cat ada.key ada.crt > ada.pem")
@@ -119,13 +119,13 @@ def certificates_of_clients(here: Machines) -> None:
     here.run(produce("certified"))
 
 
-def closing_an_open_cluster(here: Machines) -> None:
-    """tests/clients/with_closing_cluster.py shows that a producer goes on meanwhile."""
+def securing_a_running_cluster(here: Machines) -> None:
+    """tests/clients/with_closing_cluster.py shows that a producer continues meanwhile."""
     here.start_trio()
     for topic in ("orders", "other"):
         here.run(f"ottla topics --create --topic {topic} --replication-factor 3")
     make_certificates(here)
-    stores_and_login = "\n".join(line for line in CLOSED_NODE.splitlines() if line.startswith(("ssl.", "sasl.", " ")))
+    stores_and_login = "\n".join(line for line in SECURED_NODE.splitlines() if line.startswith(("ssl.", "sasl.", " ")))
     here.restart_one_by_one(PAGE.block("listeners=PLAINTEXT://node-1") + "\n" + stores_and_login)
     here.client_port, here.tool_options = 9094, " --command-config admin.properties"
     make_users(here, "admin", "ada", "bob")
@@ -151,7 +151,7 @@ def closing_an_open_cluster(here: Machines) -> None:
     here.run(PAGE.line("ottla health --security"), "Nothing stands open")
 
 
-def changing_the_nodes_password(here: Machines) -> None:
+def rotating_the_inter_broker_password(here: Machines) -> None:
     logged_before = {node: len((here.folder(node) / "log").read_text()) for node in TRIO}
     for command in PAGE.block("--user node-b").splitlines():
         here.run(command)
@@ -166,8 +166,8 @@ def changing_the_nodes_password(here: Machines) -> None:
 
 
 follow(
-    [closed_node, access_rules, delegation_tokens, scraping, plain, jaas_file, certificates_of_clients],
-    [closing_an_open_cluster, changing_the_nodes_password],
+    [secured_node, acls, delegation_tokens, scraping, plain, jaas_file, client_certificates],
+    [securing_a_running_cluster, rotating_the_inter_broker_password],
 )
 PAGE.assert_all_followed(
     # These take an issuer of tokens. The tests of src/net/secure have one.
