@@ -1,4 +1,4 @@
-"""The alarms and scrape configurations of docs/metrics.md, judged by Prometheus' own tool. It reads JSON as YAML."""
+"""The alerts and scrape configurations of docs/metrics.md, judged by Prometheus' own tool. It reads JSON as YAML."""
 
 import json
 import pathlib
@@ -11,11 +11,12 @@ import tempfile
 from page import Page
 
 PAGE = Page("metrics.md")
-ALARMS = re.findall(r"^\| ([^`|]+) \| `([^`]+)`(?: for (\d+) minutes?)? \|$", PAGE.text, re.MULTILINE)
+# Each alert links to its section of troubleshooting.md; check_pages.py finds out whether that exists.
+ALERTS = re.findall(r"^\| \[([^]]+)\]\(troubleshooting\.md#[\w-]+\) \| `([^`]+)`(?: for (\d+) minutes?)? \|$", PAGE.text, re.MULTILINE)
 FREE, SIZE, GB = "ottla_log_directory_free_bytes", "ottla_log_directory_size_bytes", 10**9
-FILLS_UP, NOT_READY = "A disk fills up", "A node runs, but is not in service or has not caught up"
+FILLS_UP, NOT_READY = "Disk full within a day", "Node not ready"
 
-# The alarm, whether it rings at that minute, and one sample a minute.
+# The alert, whether it fires at that minute, and one sample a minute.
 CASES = [
     # A new cluster takes a first load of 5 GB.
     (FILLS_UP, False, 20, {FREE: f"{100 * GB}-{GB}x5 {95 * GB}x20", SIZE: f"0+{GB}x5 {5 * GB}x20"}),
@@ -30,26 +31,26 @@ CASES = [
 ]
 
 
-def rule_test(alarm: str, rings: bool, minute: int, series: dict) -> dict:
+def rule_test(alert: str, fires: bool, minute: int, series: dict) -> dict:
     return {
         "interval": "1m",
         "input_series": [{"series": name, "values": values} for name, values in series.items()],
-        "alert_rule_test": [{"eval_time": f"{minute}m", "alertname": name_of(alarm), "exp_alerts": [{}] if rings else []}],
+        "alert_rule_test": [{"eval_time": f"{minute}m", "alertname": name_of(alert), "exp_alerts": [{}] if fires else []}],
     }
 
 
-def name_of(alarm: str) -> str:
-    return re.sub(r"\W", "_", alarm)
+def name_of(alert: str) -> str:
+    return re.sub(r"\W", "_", alert)
 
 
-rows = PAGE.text.partition("## Alarms")[2].partition("\n## ")[0].count("\n| ") - 1
-assert len(ALARMS) == rows and {case[0] for case in CASES} <= {alarm[0] for alarm in ALARMS}, ALARMS
+rows = PAGE.text.partition("## Alerts")[2].partition("\n## ")[0].count("\n| ") - 1
+assert len(ALERTS) == rows and {case[0] for case in CASES} <= {alert[0] for alert in ALERTS}, ALERTS
 if not shutil.which("promtool"):
-    print("not checked: the alarms, as promtool is not on the PATH")
+    print("not checked: the alerts, as promtool is not on the PATH")
     sys.exit()
 
 with tempfile.TemporaryDirectory() as work:
-    rules = [{"alert": name_of(alarm), "expr": expression, "for": f"{minutes or 0}m"} for alarm, expression, minutes in ALARMS]
+    rules = [{"alert": name_of(alert), "expr": expression, "for": f"{minutes or 0}m"} for alert, expression, minutes in ALERTS]
     pathlib.Path(work, "rules.yml").write_text(json.dumps({"groups": [{"name": "ottla", "rules": rules}]}))
     pathlib.Path(work, "tests.yml").write_text(json.dumps({"rule_files": ["rules.yml"], "tests": [rule_test(*it) for it in CASES]}))
     subprocess.run(["promtool", "test", "rules", "tests.yml"], cwd=work, check=True)

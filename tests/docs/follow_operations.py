@@ -1,4 +1,4 @@
-"""docs/operations.md."""
+"""docs/operations.md and docs/troubleshooting.md."""
 
 import re
 import shutil
@@ -9,7 +9,7 @@ from machines import OPEN_NODE, TRIO, Machines, follow
 from page import Page
 from waiting import PATIENCE_S, until
 
-PAGE = Page("operations.md")
+PAGE, TROUBLE = Page("operations.md"), Page("troubleshooting.md")
 DESCRIBE = "ottla topics --describe --topic orders"
 
 
@@ -36,6 +36,15 @@ def health(here: Machines) -> None:
     here.run(f"{PAGE.line('ottla timeline')} --topic orders --limit 5", "created")
     here.run(f"grep -m 1 orders <(exec {PAGE.line('ottla watch')}); kill $! 2>/dev/null || true", "orders")
     here.run(PAGE.line("ottla --version"), "ottla")
+
+
+def first_commands_of_troubleshooting(here: Machines) -> None:
+    here.run(f"{TROUBLE.line('ottla health')} {TROUBLE.line('--url')} {here.url(1)}", '"ready"')
+    here.run(TROUBLE.line("ottla timeline"), "orders")
+    here.run(f"grep -m 1 orders <(exec {TROUBLE.line('ottla watch')}); kill $! 2>/dev/null || true", "orders")
+    here.run(TROUBLE.line("ottla log-dirs --describe"), "Size: ")
+    here.run(TROUBLE.line("ottla mirror status"), "Nothing is mirrored")
+    here.run(TROUBLE.line("ottla remote --describe"), "no topic is tiered")
 
 
 def upgrading(here: Machines) -> None:
@@ -65,13 +74,59 @@ def transactions(here: Machines) -> None:
 
     consume(here, 10, "--group billing")
     producers = [begin("app-1")]
-    waiting = PAGE.line("ottla transactions waiting")
-    PAGE.shows("waits at offset", here.run(waiting))
-    here.run(f"{PAGE.line('ottla consumer-groups --describe')} --group billing", "billing-2")
+    waiting = TROUBLE.line("ottla transactions waiting")
+    TROUBLE.shows("waits at offset", here.run(waiting))
+    here.run(TROUBLE.line("ottla consumer-groups --describe --group billing"), "With isolation.level=read_committed orders-3")
     producers.append(begin("app-2"))
-    PAGE.shows("was fenced", here.run(PAGE.line("ottla transactions timeline")))
-    here.run(PAGE.line("ottla transactions forceTerminateTransaction"))
+    TROUBLE.shows("was fenced", here.run(TROUBLE.line("ottla transactions timeline")))
+    here.run(TROUBLE.line("ottla transactions forceTerminateTransaction"))
     here.run_until(waiting, without="billing-2")
+
+    producers.append(begin("app-3"))
+    offset = re.search(r"waits at offset (\d+)", here.run(waiting))[1]
+    here.run(TROUBLE.line("ottla transactions abort --topic").replace("4711", offset))
+    here.run_until(waiting, "Nobody waits")
+
+
+def consumer_lag(here: Machines) -> None:
+    def lag() -> int:
+        rows = [row.split() for row in here.run(describe, "has no active members").splitlines()]
+        return sum(int(row[5]) for row in rows if row[:2] == ["billing", "orders"])
+
+    describe = TROUBLE.line("ottla consumer-groups --describe --group billing")
+    consume(here, 100, "--group billing")
+    here.run(TROUBLE.line(f"{describe} --history"), "CAUSE")
+    produce(here, 101, 120)
+    assert lag() > 0
+    here.run(TROUBLE.line("ottla consumer-groups --reset-offsets"))
+    assert lag() == 0
+
+
+def share_group_lag(here: Machines) -> None:
+    here.run("ottla configs --alter --group workers --add-config share.auto.offset.reset=earliest")
+    here.run("ottla console-share-consumer --topic orders --group workers --max-messages 1")
+    here.run_until(TROUBLE.line("ottla share-groups --describe"), "LOST")
+
+
+def too_few_replicas_in_sync(here: Machines) -> None:
+    write = "echo 0 | ottla console-producer --topic orders --message-send-max-retries 0"
+    here.run("ottla configs --alter --topic orders --add-config min.insync.replicas=2")
+    here.run("ottla topics --alter --topic orders --replication-factor 3")
+    here.run_until("ottla reassign-partitions --list", "No partition reassignments")
+    here.stop(3)
+    under_replicated = TROUBLE.line("ottla topics --describe --under-replicated")
+    here.run_until(under_replicated, "Topic: orders")
+    here.run_until(TROUBLE.line("ottla topics --describe --at-min-isr"), "Topic: orders")
+    here.run(TROUBLE.line("ottla timeline --topic"), "broker 3 is stopping")
+
+    here.run("ottla configs --alter --topic orders --add-config min.insync.replicas=3")
+    here.run_until(TROUBLE.line("ottla topics --describe --under-min-isr"), "Topic: orders")
+    until("a write to be rejected", lambda: "NOT_ENOUGH_REPLICAS" in here.attempt(write)[1])
+    here.run(TROUBLE.line("ottla configs --alter --topic"))
+    here.run_until(write, without="NOT_ENOUGH_REPLICAS")
+    here.start(3)
+    here.await_health(3)
+    here.run_until(under_replicated, without="Topic: orders")
 
 
 def disks(here: Machines) -> None:
@@ -96,7 +151,7 @@ def disks(here: Machines) -> None:
     here.await_health(1)
     here.run(PAGE.line("ottla configs --alter --broker 1 --delete-config"))
     await_replica_on(1)
-    here.run(PAGE.line("ottla log-dirs --verify"))
+    here.run(TROUBLE.line("ottla log-dirs --verify"))
 
 
 def missing_disk(here: Machines) -> None:
@@ -107,10 +162,10 @@ def missing_disk(here: Machines) -> None:
     here.configure(3, "log.dirs=/disks/1")
     here.start(3)
     here.await_health(3)
-    offline = "ottla topics --describe --unavailable-partitions"
+    offline = TROUBLE.line("ottla topics --describe --unavailable-partitions")
     here.run(offline, "Topic: lone")
     here.run_until(f"ottla health --url {here.url(3)}", "because this node lacks their logs")
-    here.run_until(PAGE.line("ottla leader-election --election-type unclean --all"), "lone-")
+    here.run_until(TROUBLE.line("ottla leader-election --election-type unclean --all"), "lone-")
     here.run_until(offline, without="Topic: lone")
 
 
@@ -122,7 +177,7 @@ def retention_waits_for_the_next_check(here: Machines) -> None:
     here.run_until("ottla configs --describe --topic short", "retention.ms=1 ")
     here.run(start, "short:0:0")
     here.stop(2)
-    here.configure(2, f"{PAGE.line('log.retention.check.interval.ms')}=100")
+    here.configure(2, f"{TROUBLE.line('log.retention.check.interval.ms')}=100")
     here.start(2)
     here.run_until(start, "short:0:5")
 
@@ -227,7 +282,7 @@ def copy_without_a_pause(here: Machines) -> None:
     here.await_health(*TRIO)
     here.run_until("ottla cluster cluster-id", cluster_id)
     here.run(PAGE.line("ottla consumer-groups --reset-offsets"))
-    here.run_until(PAGE.line("ottla transactions find-hanging"))
+    here.run_until(TROUBLE.line("ottla transactions find-hanging"))
     produce(here, 401, 420)
     assert consume(here, 20, "--group billing") == list(range(401, 421))
 
@@ -243,13 +298,14 @@ def majority_down_and_lost(here: Machines) -> None:
     here.kill(2, 3)
     here.run_until(f"ottla health --url {here.url(1)}", "1 of 3 controllers", code=1)
     assert here.get(1, "/readyz")[0] == 503 and "ottla_node_ready 0" in here.get(1, "/metrics")[1]
-    assert "1 of 3 controllers" in here.attempt(PAGE.line("ottla metadata-quorum describe --status"))[1]
+    assert "1 of 3 controllers" in here.attempt(TROUBLE.line("ottla metadata-quorum describe --status"))[1]
 
     remove_disks(here, 2, 3)
     here.stop(1)
-    recover = PAGE.line("ottla metadata-quorum --unsafe-recover")
+    recover = TROUBLE.line("ottla metadata-quorum --unsafe-recover")
+    assert recover == PAGE.line("ottla metadata-quorum --unsafe-recover")
     assert "--yes" in here.attempt(recover, on=1)[1]
-    here.run(f"{recover} {PAGE.line('--yes')}", on=1)
+    here.run(f"{recover} {TROUBLE.line('--yes')}", on=1)
     here.start(1)
     here.await_health(1)
     here.start(2)
@@ -275,6 +331,7 @@ def adding_and_removing_controllers(here: Machines) -> None:
 
 follow(
     [trio_with_orders, health, upgrading, transactions, disks, missing_disk, retention_waits_for_the_next_check],
+    [trio_with_orders, first_commands_of_troubleshooting, consumer_lag, share_group_lag, too_few_replicas_in_sync],
     [trio_with_orders, moving_partitions, replacing_a_broker],
     [trio_with_orders, backup_and_restoring, copy_without_a_pause],
     [trio_with_orders, majority_down_and_lost, adding_and_removing_controllers],
@@ -285,6 +342,7 @@ PAGE.assert_all_followed(
     # tests/cluster/mirror.rs has a second cluster to mirror.
     "ottla mirror",
     # Only named.
-    "ottla features disable --feature ottla.mirror.version", "ottla transactions abort", "ottla delete-records", "ottla topics --create",
-    "ottla features disable --feature ottla.remote.version", "ottla dump-log",
+    "ottla features disable --feature ottla.mirror.version", "ottla features disable --feature ottla.remote.version", "ottla topics --create",
 )
+# Only named.
+TROUBLE.assert_all_followed("ottla mirror promote", "ottla delete-records", "ottla dump-log")
