@@ -95,7 +95,7 @@ def consumer_lag(here: Machines) -> None:
 
     describe = TROUBLE.line("ottla consumer-groups --describe --group billing")
     consume(here, 100, "--group billing")
-    here.run(TROUBLE.line(f"{describe} --history"), "CAUSE")
+    here.run_until(TROUBLE.line(f"{describe} --history"), "CAUSE")
     produce(here, 101, 120)
     assert lag() > 0
     here.run(TROUBLE.line("ottla consumer-groups --reset-offsets"))
