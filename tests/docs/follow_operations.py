@@ -165,6 +165,7 @@ def missing_disk(here: Machines) -> None:
     offline = TROUBLE.line("ottla topics --describe --unavailable-partitions")
     here.run(offline, "Topic: lone")
     here.run_until(f"ottla health --url {here.url(3)}", "because this node lacks their logs")
+    here.run(TROUBLE.line("ottla brokers --list"))
     here.run_until(TROUBLE.line("ottla leader-election --election-type unclean --all"), "lone-")
     here.run_until(offline, without="Topic: lone")
 
