@@ -541,7 +541,7 @@ impl Log {
         producer: ProducerId,
         epoch: ProducerEpoch,
     ) -> Option<VerificationGuard> {
-        let now = self.shared.clock.wall();
+        let now = self.shared.clock.monotonic();
         let mut writer = self.writer.lock();
         match writer.producers.is_in_transaction(producer, epoch) {
             true => None,

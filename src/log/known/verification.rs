@@ -6,9 +6,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ottla_types::{ProducerEpoch, ProducerId, TimestampMs};
+use ottla_types::{Monotonic, ProducerEpoch, ProducerId};
 
-/// A guard that is older than this belongs to a request that was given up.
+/// A guard that nobody has asked for since then belongs to a request that was given up. The wall clock does not count:
+/// a step of it would end the guard of a waiting request, whose client takes the refusal as fatal.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
 
 /// Allows the first append of one transaction, until a marker is written.
@@ -19,7 +20,7 @@ pub struct VerificationGuard(u64);
 struct Verifying {
     epoch: ProducerEpoch,
     guard: VerificationGuard,
-    since: TimestampMs,
+    since: Monotonic,
 }
 
 /// The guards of one log.
@@ -36,9 +37,11 @@ impl Verifications {
         &mut self,
         producer: ProducerId,
         epoch: ProducerEpoch,
-        now: TimestampMs,
+        now: Monotonic,
     ) -> VerificationGuard {
-        if let Some(known) = self.producers.get(&producer).filter(|known| known.epoch == epoch) {
+        if let Some(known) = self.producers.get_mut(&producer).filter(|known| known.epoch == epoch)
+        {
+            known.since = now;
             return known.guard;
         }
         self.last += 1;
@@ -76,9 +79,8 @@ impl Verifications {
     }
 
     /// Ends the guards that nobody has used for long.
-    pub fn expire(&mut self, now: TimestampMs) {
-        let limit_ms = i64::try_from(FORGOTTEN_AFTER.as_millis()).unwrap_or(i64::MAX);
-        self.producers.retain(|_, known| now.0.saturating_sub(known.since.0) < limit_ms);
+    pub fn expire(&mut self, now: Monotonic) {
+        self.producers.retain(|_, known| now.since(known.since) < FORGOTTEN_AFTER);
     }
 }
 
@@ -88,7 +90,7 @@ mod tests {
 
     #[test]
     fn verification_guard_holds_for_one_epoch_until_a_marker_is_written() {
-        let (producer, epoch, now) = (ProducerId(7), ProducerEpoch(3), TimestampMs(0));
+        let (producer, epoch, now) = (ProducerId(7), ProducerEpoch(3), Monotonic::default());
         let mut verifications = Verifications::default();
         assert!(!verifications.holds(producer, epoch, None));
         let guard = verifications.begin(producer, epoch, now);
@@ -111,9 +113,12 @@ mod tests {
         verifications.note_marker(producer, ProducerEpoch(4), true);
         assert!(!verifications.holds(producer, epoch, Some(next)), "its transaction is over");
         let next = verifications.begin(producer, epoch, now);
-        verifications.expire(TimestampMs(599_999));
-        assert!(verifications.holds(producer, epoch, Some(next)));
-        verifications.expire(TimestampMs(600_000));
+        let after = |seconds| now.plus(Duration::from_secs(seconds));
+        verifications.expire(after(599));
+        assert_eq!(verifications.begin(producer, epoch, after(599)), next);
+        verifications.expire(after(1_198));
+        assert!(verifications.holds(producer, epoch, Some(next)), "the second request waits");
+        verifications.expire(after(1_199));
         assert!(!verifications.holds(producer, epoch, Some(next)));
     }
 }

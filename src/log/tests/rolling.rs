@@ -10,7 +10,7 @@ use super::world::*;
 use crate::{AppendOrigin, Log};
 use ottla_record::BatchBuilder;
 use ottla_topic_config::TopicConfig;
-use ottla_types::{Offset, TimestampMs, TopicId, TopicPartition};
+use ottla_types::{Offset, ProducerEpoch, ProducerId, TimestampMs, TopicId, TopicPartition};
 
 const SECOND: i64 = 1_000;
 
@@ -219,4 +219,14 @@ fn removed_files_stay_for_file_delete_delay_ms_and_not_beyond_the_process() {
     let directory = world.open();
     directory.checkpoint_blocking().unwrap();
     assert_eq!((files(&world).len(), deleted(&files(&world))), (1, 0), "the rest of the last run");
+}
+
+#[test]
+fn retention_after_a_step_of_the_wall_clock_ends_no_verification_of_a_transaction() {
+    let world = World::new();
+    let (_directory, log) = one_log(&world);
+    let (producer, epoch) = (ProducerId(7), ProducerEpoch(0));
+    let guard = log.begin_verification(producer, epoch);
+    log.delete_old_segments_blocking(TimestampMs(i64::MAX / 2)).unwrap();
+    assert!(log.is_verified(producer, epoch, guard));
 }

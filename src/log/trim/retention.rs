@@ -104,7 +104,7 @@ impl Log {
         let mut writer = self.writer.lock();
         self.check_open()?;
         writer.producers.expire(now, config.producer_id_expiration);
-        writer.verifications.expire(now);
+        writer.verifications.expire(self.shared.clock.monotonic());
         if writer.producers.has_changed() {
             self.note_change();
         }
