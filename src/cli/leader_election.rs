@@ -25,8 +25,8 @@ pub struct LeaderElectionArgs {
     /// A properties file with client settings
     #[command(flatten)]
     config_file: CommandConfigArgs,
-    /// Who may lead: the preferred replica, or where no replica in sync is left any that is alive (unclean), which
-    /// loses the records that it lacks
+    /// Who may lead: the preferred replica, or where no replica in sync is left the running one with the longest
+    /// log (unclean), which loses the records that it lacks
     #[arg(long, value_name = "TYPE", ignore_case = true)]
     election_type: ElectionType,
     /// One partition's topic, with --partition

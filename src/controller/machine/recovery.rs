@@ -136,6 +136,15 @@ pub(super) fn force(
     if partition.elr.iter().any(|node| election::is_active_replica(image, partition, *node)) {
         return Ok(None);
     }
+    let is_starting = |node: &&NodeId| {
+        image.broker(**node).is_some_and(|broker| {
+            let is_live = liveness.live.get(node) == Some(&broker.broker_epoch);
+            is_live && broker.fenced && !broker.in_controlled_shutdown
+        })
+    };
+    if let Some(node) = partition.replicas.iter().find(is_starting) {
+        return Err(awaiting(*node, "is not in service yet"));
+    }
     let no_ends = LogEnds::new();
     let ends = liveness.log_ends(topic.id, index).unwrap_or(&no_ends);
     if let Some(leader) = candidates(image, partition, ends).and_then(|it| longest(&it)) {
@@ -148,15 +157,17 @@ pub(super) fn force(
     let can_compare = reporters(image, partition).count() > 1
         && reporters(image, partition).all(|it| will_report(&it));
     match awaited.filter(|_| can_compare) {
-        Some(node) => Err(ControllerRefusal::new(
-            ErrorCode::EligibleLeadersNotAvailable,
-            format!(
-                "Broker {node} has not yet reported where its log ends, and it may be the longest. \
-                 Try again in a few seconds, or stop that broker to elect without it"
-            ),
-        )),
+        Some(node) => Err(awaiting(node, "has not yet reported where its log ends")),
         None => Ok(None),
     }
+}
+
+fn awaiting(node: NodeId, reason: &str) -> ControllerRefusal {
+    let message = format!(
+        "Broker {node} {reason}, and may have the longest log. Try again in a few seconds, or stop that \
+         broker to elect without it"
+    );
+    ControllerRefusal::new(ErrorCode::EligibleLeadersNotAvailable, message)
 }
 
 /// Gives other directories to the replicas whose own are gone, now that nothing waits for these.

@@ -290,6 +290,20 @@ fn rule_eligible_unclean_election_takes_the_longest_log_while_a_dead_broker_is_e
 }
 
 #[test]
+fn unclean_election_waits_for_a_broker_that_is_starting() {
+    let mut world = only_eligible_replica_is_dead();
+    world.fence(3);
+    report(&mut world, 2, 0, 100);
+    world.register(3, 1_000, PreviousRun::Unclean);
+    world.liveness.live.insert(NodeId(3), world.epoch(3));
+    let refusal = elect_uncleanly(&mut world).unwrap_err();
+    assert!(refusal.contains("Broker 3 is not in service yet"), "{refusal}");
+    world.liveness.live.remove(&NodeId(3));
+    elect_uncleanly(&mut world).unwrap();
+    assert_eq!(world.state().0, 2);
+}
+
+#[test]
 fn unclean_election_awaits_no_report_of_a_lone_replica_or_an_earlier_release() {
     let mut world = only_eligible_replica_is_dead();
     world.fence(2);
