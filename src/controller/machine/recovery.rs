@@ -138,7 +138,7 @@ pub(super) fn force(
     }
     let is_starting = |node: &&NodeId| {
         image.broker(**node).is_some_and(|broker| {
-            let is_live = liveness.live.get(node) == Some(&broker.broker_epoch);
+            let is_live = liveness.is_live(**node, broker.broker_epoch);
             is_live && broker.fenced && !broker.in_controlled_shutdown
         })
     };
@@ -153,9 +153,9 @@ pub(super) fn force(
     }
     let will_report =
         |node: &NodeId| partition.is_lost() || !liveness.reporting_only_lost.contains(node);
-    let awaited = reporters(image, partition).find(|it| reported_end(image, ends, *it).is_none());
-    let can_compare = reporters(image, partition).count() > 1
-        && reporters(image, partition).all(|it| will_report(&it));
+    let reporters: Vec<NodeId> = reporters(image, partition).collect();
+    let can_compare = reporters.len() > 1 && reporters.iter().all(will_report);
+    let awaited = reporters.into_iter().find(|it| reported_end(image, ends, *it).is_none());
     match awaited.filter(|_| can_compare) {
         Some(node) => Err(awaiting(node, "has not yet reported where its log ends")),
         None => Ok(None),
