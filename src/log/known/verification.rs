@@ -113,12 +113,13 @@ mod tests {
         verifications.note_marker(producer, ProducerEpoch(4), true);
         assert!(!verifications.holds(producer, epoch, Some(next)), "its transaction is over");
         let next = verifications.begin(producer, epoch, now);
-        let after = |seconds| now.plus(Duration::from_secs(seconds));
-        verifications.expire(after(599));
-        assert_eq!(verifications.begin(producer, epoch, after(599)), next);
-        verifications.expire(after(1_198));
+        let after = |millis| now.plus(Duration::from_millis(millis));
+        verifications.expire(after(599_999));
+        assert!(verifications.holds(producer, epoch, Some(next)));
+        assert_eq!(verifications.begin(producer, epoch, after(599_999)), next);
+        verifications.expire(after(1_199_998));
         assert!(verifications.holds(producer, epoch, Some(next)), "the second request waits");
-        verifications.expire(after(1_199));
+        verifications.expire(after(1_199_999));
         assert!(!verifications.holds(producer, epoch, Some(next)));
     }
 }
