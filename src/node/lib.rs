@@ -15,6 +15,17 @@
 //! - [`auto_create`], [`reported_deletions`]: topics that are created on first use; [`producer_ids`]: ids for idempotent
 //!   producers
 //! - [`transactions`]: the part of brokers in transactions beside their coordinator's
+//!
+//! # Search
+//!
+//! 1. `http::api::search` asks the leaders of a topic's partitions, four at a time, with an API of Ottla's own
+//!    (SearchRecords). Each request covers one slice of a log. To find the newest records first, it goes back through a
+//!    partition in windows that grow, and searches each window from its beginning.
+//! 2. `search` searches the slice on the threads for blocking work. All searches of a broker take turns. Each works for
+//!    a millisecond and then rests three times as long. So searches take at most a fourth of a core from producers.
+//! 3. `record::search` searches the bytes of whole batches. It decodes single records only where it finds something.
+//! 4. The response says where the next slice begins. Matches are sent to the reader as they come. When the reader is
+//!    gone, nobody asks for the next slice. So a search needs neither an id nor a way to cancel it.
 
 pub mod activity;
 pub mod auto_create;

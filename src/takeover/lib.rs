@@ -12,8 +12,23 @@
 //!   for that on a broker from ZooKeeper's time; `choice`: which logs come along
 //! - `history`: whether Kafka has run since; `kafka_files`: the removal of Kafka's files; `locks`:
 //!   keeps Kafka out
-//! - `error`: the refusals, each with its mend
-//! - [`half_way`]: refuses a node that is on its way back to Kafka
+//! - `error`: the refusals, each with its fix
+//! - [`half_way`]: refuses a node whose rollback to Kafka is under way
+//!
+//! # A takeover
+//!
+//! `takeover/start.rs::prepare` runs before the directories are opened.
+//!
+//! 1. `plan` reads and judges everything: the metadata with `kraft`, the logs with `log::takeover`. A refusal has
+//!    changed nothing.
+//! 2. `log::takeover` builds the nested root, an ordinary data directory within each of Kafka's. Sealed segments are
+//!    hard links. A segment with a second name is copied before its first change (`storage::linked_file`).
+//! 3. The journals are written, that of the metadata directory first. A root without one is a leftover, and is built
+//!    anew.
+//! 4. The node hands Kafka's metadata to the controller at every start, until it has the cluster's (rule `takeover`).
+//!
+//! `LogDirectory::path` is the nested root. People and tools see `LogDirectory::named_path`. Commands that read files
+//! ask `takeover/owner.rs::own_root`. `broker::to_kafka` is the rollback.
 
 mod build;
 mod check;

@@ -6,6 +6,9 @@
 //! - `listing`: the files that belong into it; `file_copy`: copies what is new of one
 //! - `lock_holder`: whether the node is paused
 //! - `to_kafka`: makes the directories Kafka's
+//!
+//! A backup is a moment at which all nodes are paused: a cluster recovers from it as from a crash of all its processes.
+//! The nodes take no part in it. The head of `backup` says how the pause is kept short.
 
 mod backup;
 mod file_copy;

@@ -8,6 +8,23 @@
 //! - `range`: selects the part of a log to compact, how urgent that is, and the segments to merge
 //! - `decide`: decides which records may be removed; `batch`: rewrites a batch accordingly
 //! - `offset_map`, `hash`: keep the last offset of each key in bounded memory
+//!
+//! # A pass
+//!
+//! 1. `node::background::cleaner` looks for work every `log.cleaner.backoff.ms`, and takes the due log with the largest
+//!    dirty ratio. It compacts up to `log.cleaner.threads` logs at once, but no more than four.
+//!    `log.cleaner.io.max.bytes.per.second` limits all of them together. Every replica compacts for itself.
+//! 2. `log/compact/mod.rs::Log::cleanable` selects whole sealed segments that are committed, synced, without open
+//!    transactions, and older than `min.compaction.lag.ms`. After a start it selects nothing until the high watermark
+//!    has reached the recovery point with which the log was opened. Before that it is not certain which transaction
+//!    markers are committed.
+//! 3. `offset_map` notes the last offset of each key, in 24 bytes a key. If the map is full, the pass ends there, and
+//!    the next one goes on.
+//! 4. The segments are rewritten from the log's start on. Batches keep their offsets, epoch, producer and codec. A
+//!    batch that loses nothing keeps its bytes. The last batch of a producer stays even without records. So does the
+//!    last one of each new segment, so that segments follow each other without gaps.
+//! 5. `log::replace` puts each new file in the place of the old segments, safely across crashes.
+//! 6. The catalog stores how far the log is compacted. A truncation lowers that offset.
 
 pub(crate) mod batch;
 pub(crate) mod decide;

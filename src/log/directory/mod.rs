@@ -4,12 +4,38 @@
 //! - `create`, `new_log`: creates logs; `room`, `free_space`: watches the room on the disk, and holds a
 //!   reserve
 //! - `kafkas`: recognises what Kafka wrote
-//! - `marker`: tells how the last run ended; `damage`: notes what opening finds before it is mended
+//! - `marker`: tells how the last run ended; `damage`: notes what opening finds before it is repaired
 //! - `salvage`: keeps the rest of a log whose first segments are gone; `gone`: missing folders, and their stand-ins
 //! - `old_copy`: recognises a copy from before the broker's last run
 //! - `strays`: logs whose topics the metadata does not know
 //! - `meta_properties`: names the directory's owner; `new_cluster`: makes a copy a cluster of its
 //!   own
+//!
+//! # Disk failure
+//!
+//! 1. After a failed write or sync the log takes no more writes, and its whole directory goes offline. Its replicas
+//!    answer KAFKA_STORAGE_ERROR.
+//! 2. `node::background::failed_directories` tells the controller until the metadata shows it. The replicas leave the
+//!    ISRs, and the broker goes on with its other directories.
+//! 3. If a directory cannot be opened at a start, the broker registers with `has_offline_directories`, and the replicas
+//!    there wait for it. Without that flag a missing directory is gone for good, and its replicas get another one.
+//! 4. After a failed sync the page cache marks data as clean that is not on the disk. A later sync would pass over it.
+//!    So `recovery` writes everything beyond the recovery points once more, unless the machine has booted since.
+//! 5. The broker knows best in which directory a replica lies (`replication::hosting`). If the metadata says otherwise,
+//!    the metadata is corrected.
+//!
+//! # Disk full
+//!
+//! A full disk has not failed: a write that only lacks space takes nothing offline.
+//!
+//! - A replica without space fetches nothing, so no leader believes that it keeps up.
+//! - Its broker asks the controller to take it out of the ISR wherever others are in sync
+//!   (`node::background::full_directories`). The leader then no longer waits for that replica, until it fetches again.
+//! - `__remote_log_metadata` takes records until an eighth of the kept space is left (`TopicConfig::frees_space`): no
+//!   segment is uploaded and deleted without them. Its replicas leave the ISRs with the others, go on fetching, and
+//!   rejoin.
+//! - `replication::without_room` lets full followers delete what their leaders have deleted. They learn the high
+//!   watermark, and whether they have diverged, from a consumer's fetch.
 
 pub(crate) mod create;
 pub(crate) mod damage;
