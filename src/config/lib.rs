@@ -24,6 +24,21 @@
 //! of the value and, if that is the file, the line number. Kafka's keys without effect here are
 //! listed in a few lines. `--override` wins over the environment, and the environment over the
 //! file.
+//!
+//! # Dynamic configuration
+//!
+//! 1. Any broker takes AlterConfigs and IncrementalAlterConfigs. A change to one broker's configuration goes to that
+//!    broker. It checks its own keys, and whether the values fit those that it was started with. The controller checks
+//!    everything else (`controller::machine`, whose head explains changes of `min.insync.replicas`).
+//! 2. Once committed, the values are in the image, by resource: topic, broker, all brokers, group, client metrics.
+//! 3. `LiveConfig` combines a broker's values. One that was set for this broker wins over one set for all brokers, and
+//!    both win over those of the start. Tasks that work in rounds read it at the beginning of each round. Listeners are
+//!    told when their limits change.
+//! 4. Replicas take their topic's settings from the image that they apply, so they miss no change and see them in
+//!    order. Groups take theirs from the image that their shard was given.
+//!
+//! The levels of loggers (KIP-412) are not part of the cluster's configuration. The node that is asked changes what it
+//! logs until it stops (`node::logging`).
 
 pub mod balance;
 pub mod bootstrap;

@@ -5,7 +5,7 @@
 //! - `situation`: the whole input of a decision besides the command
 //! - `brokers`, `fencing`: a broker's registration, life, death and shutdown (rules `unclean` and
 //!   `incarnations`)
-//! - `access`: access rules, credentials and quotas; `tokens`: delegation tokens
+//! - `access`: ACLs, credentials and quotas; `tokens`: delegation tokens
 //! - `alter_configs`: configuration changes at run time
 //! - `alter_partition`: ISR changes that leaders report (rule `reports`)
 //! - `create_topics`, `topics`: topics are created, deleted and extended; `replicas`: where their
@@ -20,6 +20,18 @@
 //! - `tick`: work that is due as time passes; `recovery`: leaders for lost partitions, from their `candidates`
 //! - `first_leaders`: the first leaders of partitions that were taken over from Kafka
 //! - `decision`: the consequences of a command; `draft`: a decision under construction; `settings`: the settings that elections depend on
+//!
+//! # Changes of `min.insync.replicas`
+//!
+//! These need care, because eligible leader replicas (ELR) depend on the minimum (rule `eligible`).
+//!
+//! - If the minimum falls to the number of replicas in sync, the same decision removes the eligible leaders, and does
+//!   so first. From then on records are acknowledged that these do not have.
+//! - If the minimum rises, a leader may learn of a smaller ISR before it learns of the new minimum. So the eligible
+//!   leaders are sent with every ISR, also in the response to AlterPartition, and a leader commits nothing while there
+//!   are any.
+//! - The brokers' files may name different minima. Only the active controller's counts, and the entry holds the result.
+//!   A new controller removes, within a second, the eligible leaders that its own file does not ask for.
 
 mod access;
 mod alter_configs;

@@ -16,6 +16,16 @@
 //! - [`connection`]: one connection, on the side that opened it
 //! - [`client`]: a connection that is made again when it breaks
 //! - [`server`]: one connection, on the side that accepted it
+//!
+//! # Rolling upgrades
+//!
+//! 1. A node's `Build` has the versions of this RPC that it speaks, and the features that it knows. A connection uses
+//!    the newest version that both sides speak. If a message has changed since a released version, the old form stays
+//!    as a type of its own, and `edge` converts it.
+//! 2. New kinds of metadata wait until the cluster's feature level allows them (`metadata::features`). Each record and
+//!    each event of the timeline has the level that introduced it.
+//! 3. The controller raises a level only if every broker and every member of the quorum supports it. After that, both
+//!    sides of each connection refuse a node that does not support it, and tell it why.
 
 pub mod build;
 pub mod client;

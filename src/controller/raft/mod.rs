@@ -15,6 +15,14 @@
 //! - [`lease`]: tells when a leader is cut off
 //! - [`founding`]: a group that begins with a snapshot
 //! - [`unsafe_recovery`]: makes a survivor of a lost majority the only voter
+//!
+//! # High latency and low bandwidth
+//!
+//! openraft reads its intervals and timeouts only when it starts, and they suit nodes that are close to each other. But
+//! Ottla provides openraft's clock: `pace` slows it down where round trips take longer than 100 ms. The requests of
+//! `controller::pulse` measure them. The time limit of a call depends on the round trip and on the size of what is sent
+//! (`network`). Heartbeats have a connection of their own, so a member that receives something large still hears its
+//! leader.
 
 pub(crate) mod appending;
 pub mod contacts;

@@ -9,6 +9,24 @@
 //! - `keep`: drops old events
 //! - `query`: queries, and the present leaders of a topic
 //! - `stored`: the form of events in snapshots and in the protocol
+//!
+//! # From an entry to its events
+//!
+//! 1. Each entry of the metadata log holds its `Occasion`: when it was decided, by which controller, and for which
+//!    client, if any. For brokers that are found dead or silent it also holds the time of the last sign of life. All
+//!    nodes note when connections break, because the next controller has to tell since when the last one is gone.
+//! 2. When a node applies an entry, it compares the records with the image before them, and adds the changes as events.
+//!    The first entry of a term names the new controller. A controller that has nothing to decide writes an entry just
+//!    for this.
+//! 3. Large changes are summed up. If one cause changes more than ten partitions in one entry, each topic with more
+//!    than three of them gets a single event. If it changes more than ten topics, there is one event for all, with the
+//!    numbers. That event also keeps what happened to each partition. If one client changes many topics within a short
+//!    time, the last event stands for all of them, with their number.
+//! 4. About 10,000 events are kept. Each kind has its own share: controllers and brokers, elections, planned moves,
+//!    ISRs, deletions, configurations, new topics, and topics changed in bursts. The head of `keep` says which events
+//!    go first.
+//! 5. Every snapshot has the events. There they grow only by tagged fields, which earlier releases skip.
+//! 6. An event becomes a sentence only when somebody asks for it.
 
 mod access;
 mod balance;

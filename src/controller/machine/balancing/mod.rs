@@ -6,6 +6,20 @@
 //! - [`spreading`]: the moves that spread partitions evenly
 //! - [`growth`]: internal topics get more replicas when brokers join
 //! - `memory`: what the cluster remembers, also of what people have moved
+//!
+//! # A step
+//!
+//! 1. Every controller keeps a `Calm`, so that the next active one knows as much as the last.
+//! 2. On the active controller's node, `node::background::balancer` asks `due` at least once a second. To spread
+//!    partitions it also asks the brokers for their sizes.
+//! 3. A step is a command like any other. `controller/machine/balancing/mod.rs::take` checks it against the metadata,
+//!    and begins the reassignments. So two plans cannot run at once, whoever made them.
+//! 4. The record `Balancing` keeps what outlives a controller: which moves are the cluster's own, and what people have
+//!    stopped or emptied. From it brokers know which replicas are throttled to `ottla.balance.bytes.per.second`.
+//!
+//! `node::background::internal_topics` runs beside the balancer, whatever `ottla.balance` says. It gives internal
+//! topics the replicas that `growth` finds missing, by the commands that people use. First it asks the brokers whether
+//! one of them sets the replication factor.
 
 mod calm;
 mod due;
