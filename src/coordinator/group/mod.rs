@@ -17,6 +17,25 @@
 //!   their shard; `estimate`: the sizes of responses about groups
 //! - [`rebalance`]: the record of a rebalance in a group's history
 //! - `config`: [`GroupConfig`], the broker's settings for groups; [`ids`]: the ids of groups and members
+//!
+//! # An offset commit
+//!
+//! The group's id, hashed as in Kafka, names a partition of `__consumer_offsets`. The leader of that partition
+//! coordinates the group.
+//!
+//! 1. The handler of OffsetCommit looks up the topics, and hands a command to the `Coordinator` of
+//!    `__consumer_offsets`, which finds the shard.
+//! 2. Under the shard's lock the machine decides. It reads the group, and returns records (durable), notes (what a
+//!    failover may forget: sessions, waiting joins) and replies. Nothing has changed yet.
+//! 3. The records are appended as one batch, like a produce with acks=all. If that is refused, only this request fails.
+//!    Otherwise the records and notes are applied at once.
+//! 4. The replies wait until the records are committed, and pass three more gates: see "What a response waits for" in
+//!    ARCHITECTURE.md.
+//! 5. The next leader of the partition replays the records into a new machine, gives every member a full session, and
+//!    goes on. Requests wait meanwhile, in phase one, which keeps their order (`handlers::takeover_wait`). Once the
+//!    replay has lasted a second, they get COORDINATOR_LOAD_IN_PROGRESS at once (`coordinator::takeovers`).
+//!
+//! A rebalance that has ended is written to `__ottla_group_history`, once the decision that ended it is committed.
 
 mod admin;
 mod assignor;

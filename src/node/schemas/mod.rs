@@ -1,10 +1,20 @@
 //! The schema registry on this node.
 //!
-//! The topic `_schemas` stores the registry, in the format of other registries, which may write to it
-//! as well. Every node follows the topic (`follower`) and answers reads from memory. A change is decided
-//! by the broker that leads the topic (`decider`), on a state that includes everything before.
-//! Topics can ask for records with registered schemas (`contract`). Searches see records as
-//! their schemas decode them (`searching`).
+//! - `follower`: reads the topic `_schemas`; `decider`: decides changes
+//! - `contract`: schema validation; `searching`: lets searches see records as their schemas decode them
+//!
+//! # Reads and changes
+//!
+//! 1. `_schemas` stores the registry, in the format of Confluent's. Every node follows it and answers reads from
+//!    memory, so reads go on without its leader.
+//! 2. A node sends a change to the topic's leader, with an API of Ottla's own (AlterSchemas). That decides one change
+//!    after the other, with the pure `schema::registry`, on a state that includes everything before.
+//! 3. Other registries may write to the topic as well. So the coordinators' shards, whose state has one writer, would
+//!    not do. Instead the log takes the records of a change only if it still ends where the decision began. Otherwise
+//!    the change is decided again.
+//! 4. The node that asked answers its client once it has read the change itself. It waits for that for at most 10 s.
+//! 5. If a topic has schema validation, its leader looks at the ids in each record before it appends them. Other topics
+//!    pay for one flag.
 
 mod contract;
 mod decider;

@@ -11,8 +11,19 @@
 //!   far the copies of state are; `reconcile`: a member's way to its target
 //! - `commit`: the checks of commits; `describe`: descriptions for tools
 //!
-//! Warm-up tasks are part of the stored target. When one has caught up, the epoch rises, and the next
-//! target moves the task. So a new coordinator goes on where the old one was.
+//! # A heartbeat
+//!
+//! A streams group is stored in Kafka's records. docs/streams.md has the user's view. Everything happens in the
+//! members' heartbeats:
+//!
+//! 1. The topology and the cluster's metadata give the tasks, or a problem. The handler creates missing internal topics
+//!    with the client's rights.
+//! 2. A change of members, topics or settings raises the group's epoch. The assignor, a pure function, then computes
+//!    the target.
+//! 3. Warm-up tasks are part of that stored target, so a failover loses none. The handler measures their changelogs.
+//!    When one has caught up, the epoch rises again, and the next target moves the task.
+//! 4. A member first gives up what it must, and gets each new task when that is free. An index of each task's holders
+//!    keeps the cost of a heartbeat without changes independent of the group's size.
 
 mod admit;
 mod assignor;
