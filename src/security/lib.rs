@@ -2,14 +2,30 @@
 //! time and random texts are arguments.
 //!
 //! - [`protocol`]: the protocols of listeners
-//! - [`sasl`]: how users sign in, on both sides; [`bearer`], the tokens of OAUTHBEARER; [`jaas`], the
+//! - [`sasl`]: how users authenticate, on both sides; [`bearer`], the tokens of OAUTHBEARER; [`jaas`], the
 //!   settings of both
 //! - [`tls`]: the settings of TLS; [`keystore`], keys and certificates as files have them;
 //!   [`certificate`] and [`mapping_rules`], the user that a certificate names; `der`, the encoding of both
-//! - [`acl`]: the rules of access
+//! - [`acl`]: ACLs
 //! - [`quota`]: how much clients may use
 //!
-//! `net::secure` carries out what is decided here.
+//! # Authentication, authorization and quotas
+//!
+//! Other crates carry out what is decided here:
+//!
+//! 1. `net::secure::entrance` speaks TLS with a new connection and authenticates its user, before any other request is
+//!    handled. It asks `node::security::entrances` for the key stores, the users of the metadata and those of the
+//!    configuration.
+//! 2. The dispatch table gives each decoded request to its guard (`handlers::guards`), with what its user may do
+//!    (`Rights`). There every API says which rights it takes (`NEEDS`), and how it answers for what was refused. An API
+//!    without a guard does not compile.
+//! 3. `acl` decides by an index over all ACLs. `node::security::authority` builds it anew when the metadata's ACLs
+//!    change.
+//! 4. `node::security::limits` counts bytes, time and changes for each quota. A client over its quota gets its response
+//!    at once, and its connection is not read until the throttle time is over.
+//! 5. Nodes authenticate to each other as clients do (`net::secure::sign_in`), on the connections of the controllers
+//!    too. Where a session has an end, `net::secure::renewing` re-authenticates between two requests, and the rest of
+//!    the code does not notice.
 
 pub mod acl;
 pub mod bearer;

@@ -18,6 +18,40 @@
 //! - `seen`: looks for objects before a replica deletes its own copy
 //! - `follower`: learns what a follower may delete, and begins its log behind an object
 //! - `metadata_client`: reaches the coordinators; `deleted_topics`: removes the objects of deleted topics
+//!
+//! # The life of an object
+//!
+//! docs/tiered-storage.md has the user's view, and rule `tiering` that of the replicas. The state lies in three places:
+//!
+//! - The remote coordinator knows which objects exist, and which leader epoch may change that: `coordinator::remote`,
+//!   in `__remote_log_metadata`.
+//! - The partition's leader knows its objects, and how far each has the records of its log: this crate, in memory.
+//! - Each replica knows its log start, its local start, the leader epochs from the log start on, and its tiered end:
+//!   `log::tiered`.
+//!
+//! An object goes through these steps:
+//!
+//! 1. A new leader *claims* the partition at its coordinator. That fences all older epochs, and returns the list of
+//!    objects. After an unclean election an object counts only as far as its epochs are the log's (`inventory`).
+//! 2. The leader uploads sealed segments below the last stable offset (`copy`). It commits the start of an upload
+//!    before the first part, so the next leader finds what a crash leaves. Readers get the object once its end is
+//!    committed. Each key has a random part, so no two uploads write the same object.
+//! 3. An object has the batches, byte for byte, and a footer (`log::object`). Each batch is verified on its way up.
+//!    Replicas roll their segments separately, so objects of different leaders may overlap.
+//! 4. Local retention deletes only below the tiered end. Followers ask their leader for it with an API of Ottla's own
+//!    (DescribeRemoteLogs), and look for the objects in their own store. Every replica looks again just before it
+//!    deletes (`seen`).
+//! 5. A read below the local start never waits within the log. It fails with `Loading`, and `cache` downloads the
+//!    *chunk* and wakes the readers. A cached chunk is an ordinary segment, so the log's own code serves it.
+//! 6. An object is deleted in three steps: the log start passes it, the coordinator commits its deletion, and then the
+//!    store is called (`expiry`). A deposed leader fails at the second. The objects of a deleted topic are removed by
+//!    their coordinator's broker.
+//! 7. A store may complete an upload after its deletion. `sweep` finds such objects by listing. In a topic that exists
+//!    it removes only those whose records are deleted or lie in known objects, so a lost list does not empty the store.
+//!    A deleted topic's folder is swept by the broker that has cleaned it up. The folder of an unknown topic is left
+//!    alone.
+//! 8. A copy of the cluster has the same ids and the same list. So each broker keeps writing new markers into the
+//!    store, and deletes no object while there may be a copy. The head of `owner` has the cases.
 
 pub mod cache;
 mod claim;

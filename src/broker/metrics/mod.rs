@@ -6,8 +6,17 @@
 //! - `jmx`: the same under the names that the JMX exporter gives to Kafka's metrics
 //! - `rebalances`: counts the rebalances of groups by cause
 //!
-//! States are read when somebody asks; events were counted where they happened ([`ottla_meters`]).
-//! No other node is asked.
+//! # Where the values come from
+//!
+//! - Events are counted where they happen ([`ottla_meters`]). `net::stopwatch` follows each request through its phases,
+//!   a `Partition` counts its traffic, and the decision loop counts its elections (`controller::tally`). The time comes
+//!   from the node's `Clock`.
+//! - States are not counted. They are read from the image, the replicas, the groups and the directories when Prometheus
+//!   asks, on a thread for blocking work. No other node is asked then.
+//! - For a group's lag, its coordinator needs the ends of partitions of which it has no replica.
+//!   `node::background::group_lag` asks their leaders every 5 seconds.
+//! - `node::activity` keeps the rates of the last half hour, for the console. `client::activity` adds up those of all
+//!   brokers.
 
 mod cluster;
 mod families;
