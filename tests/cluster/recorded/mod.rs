@@ -9,6 +9,9 @@
 //! - `ending`: the final contents of the replicas, and the verdict
 //! - `processes`: brokers are killed and paused
 //! - `cuts`: the network between them is cut
+//!
+//! The clients are librdkafka's. The cuts need network namespaces. Where the machine allows none, that test is skipped
+//! and says why.
 
 mod cuts;
 mod ending;

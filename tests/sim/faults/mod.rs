@@ -6,6 +6,9 @@
 //! - [`scenario`]: in some runs faults come in an order that does harm, not at random
 //!
 //! A fault begins, lasts and ends; several may last at a time.
+//!
+//! Most faults come at random. In the runs of `scripts/sim.sh --seeds N`, a quarter of the seeds with faults play
+//! scenarios instead.
 
 mod kind;
 mod losses;

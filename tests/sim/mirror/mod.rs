@@ -7,6 +7,11 @@
 //! - [`groups`]: watches the offsets of the source's groups
 //! - [`progress`]: judges each step of the cluster; [`copy`]: the rules for one partition
 //! - [`scene`]: what all these share
+//!
+//! `scripts/sim.sh --mirror N` runs N seeds. The promotion is plain or forced. The source plays Kafka 2.0, 2.7 or 4. It
+//! has transactions, compaction, retention, elections and groups, and in every third seed it loses records. Each batch
+//! that is committed here is compared with the source's. Afterwards the usual producers write, with ids that the source
+//! has used.
 
 mod clients;
 mod copy;

@@ -8,6 +8,12 @@
 //! - [`history`]: what the workers sent and got; [`checker`]: judges it
 //! - [`leaders`], [`logs`]: what the checker has to know of the nodes
 //! - [`scene`]: what all these share
+//!
+//! `scripts/sim.sh --queues N` runs N seeds. The workers accept, release and reject records. The checks:
+//!
+//! - No two workers hold a record, and none comes again after its acceptance.
+//! - Each record ends accepted, cancelled or with its dead letter.
+//! - No record comes early, or overtakes one of its key.
 
 mod checker;
 mod crowd;

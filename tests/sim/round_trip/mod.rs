@@ -1,12 +1,15 @@
 //! Round trips: the cluster stops, goes back to Kafka, and is taken over again, while its clients go on.
 //! To them it is a restart, so all checks of a run hold across it.
 //!
-//! - [`tools`]: the way back, the takeover and its end, with their crashes
+//! - [`tools`]: the rollback, the takeover and its end, with their crashes
 //! - [`kafka`]: stands in for Kafka
 //! - [`files`]: the files of a machine
 //!
 //! Before a stop one leader is cut off and dies. So its metadata lags, and its log has records that the
-//! takeover's leader lacks: they are cut, in a segment that is Kafka's.
+//! takeover's leader lacks: they are truncated, in a segment that is Kafka's.
+//!
+//! `scripts/sim.sh --kafka N` runs N seeds. With `--every-step` each program is crashed at every call to one node's
+//! disk. The stand-in for Kafka checks the files, and leaves voters whose metadata lags or diverges.
 
 mod files;
 mod kafka;

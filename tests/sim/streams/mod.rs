@@ -7,6 +7,16 @@
 //! - [`ledger`]: the committed state of the group; [`decisions`]: judges each change of it
 //! - [`calm`]: the state to which the group has to come
 //! - [`scene`]: what all these share
+//!
+//! `scripts/sim.sh --streams N` runs N seeds. An instance has several threads and a disk. The threads commit without
+//! transactions. Each committed record of the group is judged:
+//!
+//! - No task has two owners, or is given before it is released.
+//! - No zombie's commit is stored.
+//! - A running stateful task leaves its process only for one that is caught up.
+//!
+//! After the faults the coordinator moves to a compacted log. After each of these last steps the group must become
+//! stable and balanced, with its standbys and the right endpoints. No state may move without need.
 
 mod calm;
 mod changelogs;

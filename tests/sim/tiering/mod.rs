@@ -8,6 +8,14 @@
 //! - [`ledger`]: the batches that leaders have written; [`segments`]: the committed state of the remote segments
 //! - [`tiered`]: checks one partition; [`replicas`]: checks its replicas' starts and restores
 //! - [`scene`]: what the clients and the checks share
+//!
+//! `scripts/sim.sh --tiering N` runs N seeds. Every fourth has unclean elections instead of the usual faults. The
+//! checks:
+//!
+//! - No upload reaches above the last stable offset.
+//! - No object goes before its deletion is committed, and no replica deletes records that no object has.
+//! - A restored follower knows the leader's epochs and producers.
+//! - In the end the bucket holds no leftovers.
 
 mod ledger;
 mod operator;
