@@ -320,6 +320,18 @@ pub fn named_functions(guide: &str, sources: &[Source]) -> Vec<String> {
     complaints
 }
 
+/// The same for the `//!` head of each file: the features' chapters are there.
+pub fn named_functions_in_heads(sources: &[Source]) -> Vec<String> {
+    let mut complaints = Vec::new();
+    for source in sources {
+        let head: Vec<&str> = source.raw.lines().take_while(|it| it.starts_with("//!")).collect();
+        for complaint in named_functions(&head.join("\n"), sources) {
+            complaints.push(format!("src/{}, {complaint}", source.path));
+        }
+    }
+    complaints
+}
+
 /// True if `code` has the function `name` outside of any block, or the method `name` in an `impl`
 /// of its type.
 fn has_function(code: &str, name: &str) -> bool {
@@ -374,6 +386,18 @@ fn functions_that_do_not_exist_are_found() {
         ("`log/y.rs::run`\n| `x.rs::run` |", 2),
     ] {
         assert_eq!(named_functions(guide, &sources).len(), complaints, "{guide}");
+    }
+}
+
+#[test]
+fn functions_that_a_head_names_are_looked_for() {
+    for (text, complaints) in [
+        ("//! See `log/x.rs::run`.\nfn run() {}", 0),
+        ("//! A log.\n//! See `log/x.rs::gone`.\nfn run() {}", 1),
+        ("//! A log.\nfn run() {}\n// `log/x.rs::gone`", 0),
+    ] {
+        let sources = [Source::new("log/x.rs", text)];
+        assert_eq!(named_functions_in_heads(&sources).len(), complaints, "{text}");
     }
 }
 

@@ -176,6 +176,12 @@ fn every_function_that_the_architecture_names_exists() {
 }
 
 #[test]
+fn every_function_that_a_head_names_exists() {
+    let complaints = checks::named_functions_in_heads(&read_folder("src"));
+    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
+}
+
+#[test]
 fn every_function_that_the_list_of_deletions_names_exists() {
     hold_against_the_source("docs/deletion.md", checks::named_functions);
 }
