@@ -60,7 +60,7 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
         ],
         "share-groups" => &[
             "ottla share-groups --describe --group workers --queue",
-            "ottla share-groups --describe --group workers --sleepers",
+            "ottla share-groups --describe --group workers --delayed",
             "ottla share-groups --cancel --group workers --topic orders --search order-17 --execute",
             "ottla share-groups --group workers --topic orders --reset-offsets --to-earliest --execute",
         ],
@@ -142,7 +142,7 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
         ],
         "dlq" => &[
             "ottla dlq list --group workers",
-            "ottla dlq show --group workers --letter 0:17",
+            "ottla dlq show --group workers --dead-letter 0:17",
             "ottla dlq redrive --group workers --search timeout",
             "ottla dlq redrive --group workers --all --rate 500 --execute",
         ],

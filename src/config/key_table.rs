@@ -56,7 +56,7 @@ pub static KEYS: &[Key] = key_table! {
     "delete.topic.enable" Boolean, Some("true"), ReadOnly,
         "Whether topics can be deleted.";
     "errors.deadletterqueue.auto.create.topics.enable" Boolean, Some("false"), ClusterWide,
-        "Whether a share group's dead-letter topic is created with the first letter, if it does not exist.";
+        "Whether a share group's dead-letter topic is created with the first dead letter, if it does not exist.";
     "errors.deadletterqueue.topic.name.prefix" ANY, Some("dlq."), ClusterWide,
         "How the names of dead-letter topics must begin; empty: anyhow.";
     "fetch.max.bytes" Int(1024, MAX_INT), Some("57671680"), ReadOnly,

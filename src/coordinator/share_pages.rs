@@ -98,7 +98,7 @@ fn outcome<T>(
     }
     read.unwrap_or_else(|error| Err(error.into())).map_err(|error| {
         // Callers try again and again, and report the code. The log reports its damage itself.
-        tracing::debug!(partition = %at.partition, %error, "pages of sleepers cannot be read");
+        tracing::debug!(partition = %at.partition, %error, "pages of delayed records cannot be read");
         match error {
             PageError::Job(OffloadError::Stopped) => ErrorCode::NotCoordinator,
             PageError::Read(_) | PageError::Job(OffloadError::Panicked(_)) => {

@@ -259,7 +259,7 @@ fn check_topic(
     let agrees = agrees.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
     let fault = match image.topic(topic) {
         _ if topic == source => {
-            "is the topic that the records come from, so its letters would go round for \
+            "is the topic that the records come from, so its dead letters would go round for \
                                  ever. Set another errors.deadletterqueue.topic.name for the group"
                 .to_owned()
         }
@@ -268,7 +268,7 @@ fn check_topic(
              or another errors.deadletterqueue.topic.name.prefix for the brokers"
         ),
         Some(_) if agrees => return Ok(true),
-        Some(_) => format!("does not take letters. Set {TAKES_LETTERS}=true for it"),
+        Some(_) => format!("does not take dead letters. Set {TAKES_LETTERS}=true for it"),
         None if defaults.creates_dead_letter_topics(image) => return Ok(false),
         None => format!("does not exist. Create it with {TAKES_LETTERS}=true"),
     };

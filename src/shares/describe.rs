@@ -166,7 +166,7 @@ fn standstill(
     }
     if let Some(error) = state.paging_error {
         return Some(format!(
-            "The share coordinator does not give out the next sleepers ({}). See whether \
+            "The share coordinator does not give out the next delayed records ({}). See whether \
              __share_group_state has its leaders, and what their logs say.",
             error.name()
         ));

@@ -48,7 +48,7 @@ impl ShareContext {
                 matches!(error, Some(ErrorCode::CorruptMessage | ErrorCode::KafkaStorageError));
             if let Some(error) = error.filter(|it| is_damage && before != Some(*it)) {
                 let (key, error) = (&partition.key, error.name());
-                tracing::warn!(%key, error, "the next sleepers of a share partition cannot be read");
+                tracing::warn!(%key, error, "the next delayed records of a share partition cannot be read");
             }
             match paged {
                 Ok(true) => tokio::task::yield_now().await,

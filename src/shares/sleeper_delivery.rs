@@ -113,7 +113,7 @@ fn note_passed(partition: &SharePartition, unreadable: Option<(Offset, Timestamp
     let has_lost = state.queue.as_ref().is_some_and(|queue| queue.totals().lost > 0);
     if has_lost && !std::mem::replace(&mut state.notices.has_logged_loss, true) {
         let (group, partition) = (&*partition.key.group, partition.replica.topic_partition());
-        tracing::warn!(group, %partition, "records were removed before they were due: `ottla share-groups --describe --sleepers` counts them");
+        tracing::warn!(group, %partition, "records were removed before they were due: `ottla share-groups --describe --delayed` counts them");
     }
 }
 

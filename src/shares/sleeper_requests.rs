@@ -43,7 +43,11 @@ impl SharePartitions {
                 let most = usize::try_from(request.max_sleepers).unwrap_or(0);
                 Listing::Next { after: DuePosition { due, offset }, most }
             }
-            None => return Err(invalid(format!("A request lists 0 to {MAX_SLEEPERS} sleepers."))),
+            None => {
+                return Err(invalid(format!(
+                    "A request lists 0 to {MAX_SLEEPERS} delayed records."
+                )));
+            }
         };
         let name = TopicPartition::new(&*request.topic, request.partition);
         within_patience(async {
@@ -258,7 +262,7 @@ fn chosen_offsets(offsets: Option<&[i64]>) -> Result<Option<BTreeSet<Offset>>, S
 async fn within_patience<T>(
     work: impl Future<Output = Result<T, ShareError>>,
 ) -> Result<T, ShareError> {
-    let message = "The sleepers could not be read in time. See whether __share_group_state has its leaders \
+    let message = "The delayed records could not be read in time. See whether __share_group_state has its leaders \
                    and enough replicas in sync.";
     match timeout(PATIENCE, work).await {
         // The offsets were reset meanwhile, or another leader has read the state. A repetition finds out.

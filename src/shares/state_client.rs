@@ -295,7 +295,7 @@ fn written(partition: i32, write: &ShareStateWrite) -> WriteStatePartition {
 }
 
 fn unreadable(error: DecodeError) -> ErrorCode {
-    tracing::warn!(%error, "the sleepers from a share partition's coordinator cannot be decoded");
+    tracing::warn!(%error, "the delayed records from a share partition's coordinator cannot be decoded");
     ErrorCode::UnknownServerError
 }
 

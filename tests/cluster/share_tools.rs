@@ -236,15 +236,15 @@ fn commands_show_wake_and_cancel_sleepers() {
     };
     assert_eq!(take(1), ["now"]);
     for (flags, is_ok, text) in [
-        ("--describe --sleepers --max-sleepers 2", true, "(all) - 0 0 0 9 0 0 0 "),
+        ("--describe --delayed --max-delayed 2", true, "(all) - 0 0 0 9 0 0 0 "),
         (
-            "--describe --sleepers --topic jobs:0 --offset 1",
+            "--describe --delayed --topic jobs:0 --offset 1",
             true,
-            "sleeps in group 'workers' until",
+            "is delayed in group 'workers' until",
         ),
-        ("--describe --sleepers --topic jobs:0 --offset 4", true, "does not exist"),
-        ("--describe --sleepers --topic jobs:7", false, "does not read a partition jobs-7"),
-        ("--wake --topic jobs:0 --offset 3", false, "does not sleep in"),
+        ("--describe --delayed --topic jobs:0 --offset 4", true, "does not exist"),
+        ("--describe --delayed --topic jobs:7", false, "does not read a partition jobs-7"),
+        ("--wake --topic jobs:0 --offset 3", false, "is not delayed in"),
         ("--wake --topic jobs:0 --offset 1", true, "Woke offset 1 of jobs-0"),
     ] {
         says(&cluster, flags, is_ok, text);
@@ -256,11 +256,14 @@ fn commands_show_wake_and_cancel_sleepers() {
     // One leader is gone, and the commands follow its partition.
     cluster.kill(1);
     for (flags, text) in [
-        ("--cancel --topic jobs --search RED", "Would cancel 3 sleepers."),
-        ("--cancel --topic jobs --search RED --match-case --execute", "Cancelled 0 sleepers."),
-        ("--cancel --topic jobs --search RED --execute", "Cancelled 3 sleepers."),
-        ("--wake --topic jobs:1 --all-sleepers --execute", "Woke 2 sleepers."),
-        ("--wake --topic jobs --all-sleepers", "Would wake 3 sleepers."),
+        ("--cancel --topic jobs --search RED", "Would cancel 3 delayed records."),
+        (
+            "--cancel --topic jobs --search RED --match-case --execute",
+            "Cancelled 0 delayed records.",
+        ),
+        ("--cancel --topic jobs --search RED --execute", "Cancelled 3 delayed records."),
+        ("--wake --topic jobs:1 --all-delayed --execute", "Woke 2 delayed records."),
+        ("--wake --topic jobs --all-sleepers", "Would wake 3 delayed records."),
         ("--describe --sleepers", "(all) - 2 0 0 3 0 0 0 "),
         ("--reset-offsets --all-topics --to-latest --dry-run", "wait for their key: 5."),
         ("--reset-offsets --all-topics --to-current --execute", "workers jobs 0 4"),

@@ -84,13 +84,13 @@ def letter_is_edited_and_sent_back(one) -> None:
     rows(one, "Dead letters").filter(has_text=MARKUP).click()
     one.sees(".detail pre", MARKUP)
     picture(one, "letter")
-    press(one, "Edit and send back…")
+    press(one, "Edit and redrive…")
     one.sees("dialog .notice", "Every group that reads jobs")
     one.page.locator("dialog").get_by_label("Value", exact=True).fill("mended")
     picture(one, "edit")
-    press(one, "Send back", "dialog")
+    press(one, "Redrive", "dialog")
     expect(rows(one, "Dead letters")).to_have_count(21)
-    one.sees(".detail .badge", "sent back")
+    one.sees(".detail .badge", "redriven")
     newest = ask("topics/jobs/messages?limit=1")["messages"][0]
     assert (newest["value"], newest["headers"]) == ({"text": "mended"}, [["ottla.redrive.count", {"text": "1"}]]), newest
     press(one, "Close", ".detail")
@@ -99,22 +99,22 @@ def letter_is_edited_and_sent_back(one) -> None:
 def search_finds_originals_and_sends_only_those(one) -> None:
     one.page.get_by_label("Search the records").fill("COFFEE")
     press(one, "Search")
-    one.sees(".told", "1 letter found")
-    press(one, "Send back all that match…")
-    one.sees("dialog", "1 letter would be sent back")
-    press(one, "Send back", "dialog")
-    one.sees(".empty", "No letter matches")
+    one.sees(".told", "1 dead letter found")
+    press(one, "Redrive all that match…")
+    one.sees("dialog", "1 dead letter would be redriven")
+    press(one, "Redrive", "dialog")
+    one.sees(".empty", "No dead letter matches")
     one.page.get_by_label("Search the records").fill("")
     expect(rows(one, "Dead letters")).to_have_count(20)
     one.sees(".health .number", "20dead letters")
 
 
 def slow_redrive_is_stopped_and_the_next_sends_the_rest(one) -> None:
-    press(one, "Send back all…")
-    one.page.get_by_label("Letters per second").fill("1")
-    one.sees("dialog", "20 letters would be sent back, in about 20 s")
+    press(one, "Redrive all…")
+    one.page.get_by_label("Records per second").fill("1")
+    one.sees("dialog", "20 dead letters would be redriven, in about 20 s")
     picture(one, "dry-run")
-    press(one, "Send back", "dialog")
+    press(one, "Redrive", "dialog")
     one.sees(".notice.calm", "at 1 a second")
     picture(one, "running")
     until("a letter to be sent back", lambda: ask("queues/workers/redrive")["redrive"]["sent"] > 0)
@@ -122,9 +122,9 @@ def slow_redrive_is_stopped_and_the_next_sends_the_rest(one) -> None:
     one.sees(".notice.warn", "Stopped")
     left = 20 - ask("queues/workers/redrive")["redrive"]["sent"]
     expect(rows(one, "Dead letters")).to_have_count(left)
-    press(one, "Send back all…")
-    press(one, "Send back", "dialog")
-    one.sees(".notice.good", f"Done: {left} letters sent back")
+    press(one, "Redrive all…")
+    press(one, "Redrive", "dialog")
+    one.sees(".notice.good", f"Done: {left} dead letters redriven")
     one.sees(".empty", "No dead letters")
     assert ask("topics/jobs")["partitions"][0]["end_offset"] == 2 * len(VALUES), "each was sent once"
 
@@ -142,7 +142,7 @@ def queue_without_sleepers_is_asked_for_them_only_when_their_tab_opens(one) -> N
     asked = []
     one.page.on("request", lambda request: asked.append(request.url))
     one.open("queues/workers/sleeping")
-    one.sees(".empty", "No record sleeps")
+    one.sees(".empty", "No delayed records")
     for _ in range(4):
         with one.page.expect_response("**/queues/workers"):
             pass
@@ -160,21 +160,21 @@ def page_names_the_hot_key_and_the_record_that_holds_it(one) -> None:
     remind("release", {"receipts": [record["receipt"] for record in remind("fetch?timeout=20000")["records"]]})
     one.open("queues/reminders")
     one.sees(".facts", "Back-off: 30 min, 2 h. Order: by key.")
-    one.sees(".health .number", "5sleeping")
+    one.sees(".health .number", "5delayed")
     one.sees(".attention", "retention", "a delay is longer than the retention")
     expect(rows(one, "Hot keys").locator("td").first).to_have_text(MARKUP)
     picture(one, "hot-key")
     rows(one, "Hot keys").get_by_role("link").click()
     one.sees(".detail", "back-off after 1 delivery, and is due in 30 min")
     one.sees(".detail pre", "step 0")
-    expect(rows(one, "Sleeping records")).to_have_count(5)
+    expect(rows(one, "Delayed records")).to_have_count(5)
     one.sees(".health .number", "2within a week")
     picture(one, "sleeper")
     press(one, "Wake it…")
     press(one, "Wake the record", "dialog")
     (again,) = remind("fetch?timeout=20000")["records"]
     assert (again["value"], again["delivery_count"]) == ("step 0", 2), again
-    expect(rows(one, "Sleeping records")).to_have_count(4)
+    expect(rows(one, "Delayed records")).to_have_count(4)
 
 
 def sleepers_are_looked_up_cancelled_and_woken(one) -> None:
@@ -186,17 +186,17 @@ def sleepers_are_looked_up_cancelled_and_woken(one) -> None:
     one.sees(".detail pre", MARKUP)
     press(one, "Cancel it…")
     press(one, "Cancel the record", "dialog")
-    one.sees(".detail", "It does not sleep")
+    one.sees(".detail", "It is not delayed")
     press(one, "Close", ".detail")
     press(one, "Cancel…")
-    one.sees("dialog", "3 records would be cancelled: all that sleep")
+    one.sees("dialog", "3 records would be cancelled: all that are delayed")
     one.page.get_by_label("Text to find").fill("TEA")
     one.sees("dialog", "2 records would be cancelled")
     expect(one.page.get_by_role("button", name="Cancel the records")).to_be_disabled()
     one.page.get_by_label("to confirm").fill("reminders")
     picture(one, "cancel")
     press(one, "Cancel the records", "dialog")
-    expect(rows(one, "Sleeping records")).to_have_count(1)
+    expect(rows(one, "Delayed records")).to_have_count(1)
     one.open("topics/notes?at=0:3")
     one.sees(".detail .notice", "For queues it is due in 5 h")
     picture(one, "delayed-record")
@@ -207,7 +207,7 @@ def sleepers_are_looked_up_cancelled_and_woken(one) -> None:
     one.sees("dialog", "1 record would be woken")
     press(one, "Wake the records", "dialog")
     until("the woken record", lambda: "coffee" in [it["value"] for it in remind("fetch?max_records=9")["records"]])
-    one.sees(".empty", "No record sleeps")
+    one.sees(".empty", "No delayed records")
 
 
 NODE.configure({

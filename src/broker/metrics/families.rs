@@ -102,17 +102,17 @@ families! {
     TRANSACTIONS Gauge "ottla_transactions" ["state"] "Transactional ids coordinated here, by the state of their last transaction.";
     OLDEST_TRANSACTION Gauge "ottla_oldest_transaction_seconds" [] "How long the oldest transaction coordinated here has been open; 0 if none is. Readers of committed records wait for it.";
 
-    SHARE_LAG Gauge "ottla_share_lag_records" ["group", "topic", "partition"] "Records that a share group has not finished yet, those in flight too, but not those that sleep. The broker that keeps the state of the share partition tells it, also while no member runs.";
+    SHARE_LAG Gauge "ottla_share_lag_records" ["group", "topic", "partition"] "Records that a share group has not finished yet, those in flight too, but not delayed ones. The broker that keeps the state of the share partition tells it, also while no member runs.";
     SHARE_SLEEPING Gauge "ottla_share_sleeping_records" ["group", "topic", "partition"] "Records whose delay or back-off is not over, where there are any. The same broker tells it. Of very many, some count here until their neighbours are due too.";
-    SHARE_LOST Gauge "ottla_share_lost_records" ["group", "topic", "partition"] "Records that retention or compaction removed while they slept, since the group's offsets were last set, where there are any. The same broker tells it.";
+    SHARE_LOST Gauge "ottla_share_lost_records" ["group", "topic", "partition"] "Records that retention or compaction removed while they were delayed, since the group's offsets were last set, where there are any. The same broker tells it.";
     SHARE_IN_FLIGHT Gauge "ottla_share_in_flight_records" ["group", "topic", "partition"] "Records of a partition led here that members of a share group hold.";
     SHARE_RETRYING Gauge "ottla_share_retrying_records" ["group", "topic", "partition"] "Records of a partition led here whose first delivery to a share group has failed: they wait, or are held again.";
     SHARE_SESSIONS Gauge "ottla_share_sessions" [] "Members of share groups that fetch here; group.share.max.share.sessions is the limit.";
     SHARE_DELIVERIES Counter "ottla_share_delivered_records_total" [] "Records that were given to members of share groups; each delivery counts.";
     SHARE_OUTCOMES Counter "ottla_share_outcomes_total" ["outcome"] "What became of delivered records: accepted, released, rejected, renewed, or expired when the lock's time was over.";
     SHARE_DEAD_LETTERS Counter "ottla_share_dead_letters_total" [] "Dead letters that were written for partitions led here.";
-    SHARE_SLEEPERS Counter "ottla_share_sleepers_total" ["cause"] "Records of partitions led here that began to sleep: for their delay, or for a backoff after a failed delivery.";
-    SHARE_DROPPED_SLEEPERS Counter "ottla_share_dropped_sleepers_total" ["cause"] "Sleeping records that are never delivered: lost to retention or compaction, or cancelled by a user.";
+    SHARE_SLEEPERS Counter "ottla_share_sleepers_total" ["cause"] "Records of partitions led here that were delayed: by their delay header, or by a backoff after a failed delivery.";
+    SHARE_DROPPED_SLEEPERS Counter "ottla_share_dropped_sleepers_total" ["cause"] "Delayed records that are never delivered: lost to retention or compaction, or cancelled by a user.";
     SHARE_BAD_DELAYS Counter "ottla_share_bad_delays_total" [] "Records that were delivered at once, because their delay header is faulty.";
 
     MIRROR_LAG Gauge "ottla_mirror_lag_records" ["topic"] "Offsets of a mirrored topic that its source has and this cluster lacks, in the partitions led here, by what the source last told.";

@@ -240,7 +240,7 @@ async fn rejected_record_is_kept_with_a_reason_until_its_dead_letter_is_written(
     set(&queue.admin, GROUP_CONFIG, GROUP, name, "dlq.orders").await;
     stands_still("does not exist").await;
     create(&queue.admin, "dlq.orders", "delete").await;
-    stands_still("does not take letters").await;
+    stands_still("does not take dead letters").await;
     set(&queue.admin, TOPIC_CONFIG, "dlq.orders", "errors.deadletterqueue.group.enable", "true")
         .await;
     assert_eq!(queue.until("the letters", |it| it.start_offset == 2).await.dead, 2);

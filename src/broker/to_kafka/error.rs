@@ -109,7 +109,7 @@ pub enum ToKafkaError {
         "share groups have records that wait for a delay, a back-off or their key, and Kafka would take \
          them for done: {0}. Start Ottla again, after --cancel on the nodes that are prepared. Stop the \
          producers, and let the workers finish these records: `ottla share-groups --group GROUP --topic \
-         TOPIC --wake --all-sleepers --execute` makes them due now, and --cancel in place of --wake drops \
+         TOPIC --wake --all-delayed --execute` makes them due now, and --cancel in place of --wake drops \
          them"
     )]
     Sleepers(String),

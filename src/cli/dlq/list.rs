@@ -24,24 +24,24 @@ const COLUMNS: [(&str, usize); 7] = [
     ("VALUE", 0),
 ];
 
-/// List letters that were not sent back: partition by partition, the oldest first
+/// List dead letters that were not redriven: partition by partition, the oldest first
 #[derive(Debug, Clone, Args)]
 pub(super) struct ListArgs {
     #[command(flatten)]
     filter: FilterArgs,
-    /// Begin at this letter
+    /// Begin at this dead letter
     #[arg(long, value_name = "PARTITION:OFFSET")]
     from: Option<LetterId>,
-    /// The most letters to list
+    /// The most dead letters to list
     #[arg(long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     limit: u32,
 }
 
-/// Show one letter: why it died, and its record
+/// Show one dead letter: why it failed, and its record
 #[derive(Debug, Clone, Args)]
 pub(super) struct ShowArgs {
-    /// The letter, as 'list' names it
-    #[arg(long, value_name = "PARTITION:OFFSET")]
+    /// The dead letter, as 'list' names it
+    #[arg(long = "dead-letter", visible_alias = "letter", value_name = "PARTITION:OFFSET")]
     letter: LetterId,
     /// Print only these bytes, unchanged, e.g. to edit them for 'redrive --value-file'
     #[arg(long, value_name = "PART")]
@@ -113,7 +113,7 @@ pub(super) async fn show(letters: &Letters, args: &ShowArgs) -> anyhow::Result<E
     match args.raw {
         None => write!(out, "{}", details(&letter))?,
         Some(part) => {
-            let content = letter.content.with_context(|| format!("letter {}", letter.id))?;
+            let content = letter.content.with_context(|| format!("dead letter {}", letter.id))?;
             let bytes = match part {
                 RawPart::Key => content.key.context("its key is null")?,
                 RawPart::Value => content.value.context("its value is null")?,

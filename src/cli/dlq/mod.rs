@@ -18,9 +18,9 @@ use ottla_client::ClusterOptions;
 use ottla_client::options::{ConsumerOptions, ProducerOptions};
 use selection::{Letters, QueueArgs};
 
-/// Look at the dead letters of a share group, edit them, and send them back to where they came from
+/// Inspect, edit and redrive the dead-letter records of a share group
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Exit codes: 0 done; 1 an error; 2 'redrive' has left letters out.")]
+#[command(after_help = "Exit codes: 0 done; 1 an error; 2 'redrive' has skipped dead letters.")]
 pub struct DlqArgs {
     #[command(flatten)]
     connection: ConnectionArgs,

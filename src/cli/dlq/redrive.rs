@@ -32,30 +32,31 @@ const MAX_LINES: u64 = 20;
 const MAX_TOPICS: usize = 10;
 const LEFT_OUT: u8 = 2;
 
-/// Send letters back to the partitions that they came from. Every group that reads there gets them again
+/// Redrive dead letters: produce them again, to their source partitions. Every group that reads there gets them again
 #[derive(Debug, Clone, Args)]
 #[command(group(
     ArgGroup::new("chosen").required(true).multiple(true)
         .args(["letter", "all", "search", "json_path", "source", "last_minutes"])
 ))]
 pub(super) struct RedriveArgs {
-    /// This letter, as 'list' names it
-    #[arg(long, value_name = "PARTITION:OFFSET", conflicts_with_all = ["all", "search", "json_path", "source", "last_minutes"])]
+    /// This dead letter, as 'list' names it
+    #[arg(long = "dead-letter", visible_alias = "letter", value_name = "PARTITION:OFFSET")]
+    #[arg(conflicts_with_all = ["all", "search", "json_path", "source", "last_minutes"])]
     letter: Option<LetterId>,
-    /// All letters that are there now and were not sent back
+    /// All dead letters that are there now and were not redriven
     #[arg(long, conflicts_with_all = ["search", "json_path"])]
     all: bool,
     #[command(flatten)]
     filter: FilterArgs,
     #[command(flatten)]
     edit: EditArgs,
-    /// The most letters per second
+    /// The most records per second
     #[arg(long, value_name = "COUNT", default_value_t = DEFAULT_RATE)]
     rate: NonZeroU32,
-    /// Skip a record that was sent back so often and has died again
+    /// Skip a record that was redriven so often and has failed again
     #[arg(long, value_name = "COUNT", default_value_t = DEFAULT_MAX_REDRIVES)]
     max_redrives: NonZeroU32,
-    /// Say that no source topic was deleted and created again since its letters were written. Letters with only headers need this if Kafka, a mirror or Ottla 0.3.0 created their source, if an earlier topic had its name, or without Describe on the cluster
+    /// Say that no source topic was deleted and created again since its dead letters were written. Those with only headers need this if Kafka, a mirror or Ottla 0.3.0 created their source, if an earlier topic had its name, or without Describe on the cluster
     #[arg(long)]
     trust_source: bool,
     /// Do it
@@ -64,20 +65,20 @@ pub(super) struct RedriveArgs {
     /// Only show what would be done (the default)
     #[arg(long, conflicts_with = "execute")]
     dry_run: bool,
-    /// Print a line for every letter
+    /// Print a line for every dead letter
     #[arg(long)]
     verbose: bool,
 }
 
 #[derive(Debug, Clone, Args)]
 struct EditArgs {
-    /// Send one letter with this key. It still goes to the partition that it came from
+    /// Redrive one dead letter with this key. It still goes to the partition that it came from
     #[arg(long, value_name = "TEXT")]
     key: Option<String>,
-    /// Send one letter with this value
+    /// Redrive one dead letter with this value
     #[arg(long, value_name = "TEXT")]
     value: Option<String>,
-    /// Send one letter with the bytes of this file as its value
+    /// Redrive one dead letter with the bytes of this file as its value
     #[arg(long, value_name = "FILE", conflicts_with = "value")]
     value_file: Option<PathBuf>,
     /// Set this header; may be repeated
@@ -119,7 +120,7 @@ pub(super) async fn run(
 ) -> anyhow::Result<ExitCode> {
     let (edit, rate, max_redrives) = (args.edit.edit()?, args.rate, args.max_redrives);
     if args.letter.is_none() && (edit.key.is_some() || edit.value.is_some()) {
-        anyhow::bail!("a key or a value is for one letter: name it with --letter");
+        anyhow::bail!("a key or a value is for one dead letter: name it with --dead-letter");
     }
     let redrive = Redrive { edit, rate, max_redrives, executes: args.execute };
     let mut scan =
@@ -209,7 +210,7 @@ impl Printer<'_> {
             let more = (self.topics.len() > MAX_TOPICS).then(|| "others".to_owned());
             let topics = topics.chain(more).collect::<Vec<_>>().join(", ");
             text += &format!(
-                "Every group that reads {topics} gets what is sent back, as new records: also one that \
+                "Every group that reads {topics} gets what is redriven, as new records: also one that \
                  has processed the originals.\n"
             );
         }
@@ -272,7 +273,7 @@ mod tests {
             ("--all --source orders --last-minutes 60", true),
             ("--search coffee --in value --match-case", true),
             ("--letter 0:5 --value x --include-redriven", true),
-            ("--letter 0:5 --all", false),
+            ("--dead-letter 0:5 --all", false),
             ("--letter 5", false),
             ("--all --search coffee", false),
             ("--search=", false),

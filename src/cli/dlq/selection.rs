@@ -16,10 +16,10 @@ use ottla_types::{TimestampMs, TopicName};
 /// Whose letters are meant.
 #[derive(Debug, Clone, Args)]
 pub(super) struct QueueArgs {
-    /// The share group whose letters are meant
+    /// The share group whose dead letters are meant
     #[arg(long, global = true)]
     group: Option<String>,
-    /// The dead-letter topic (default: the group's). Without --group, the letters of all its groups
+    /// The dead-letter topic (default: the group's). Without --group, the dead letters of all its groups
     #[arg(long, global = true)]
     topic: Option<String>,
 }
@@ -28,7 +28,7 @@ impl QueueArgs {
     pub fn check(&self) -> anyhow::Result<()> {
         if self.group.is_none() && self.topic.is_none() {
             bail!(
-                "say whose letters: a share group with --group, or a dead-letter topic with --topic"
+                "say whose dead letters: a share group with --group, or a dead-letter topic with --topic"
             );
         }
         Ok(())
@@ -40,13 +40,13 @@ impl QueueArgs {
 pub(super) struct FilterArgs {
     #[command(flatten)]
     content: SearchArgs,
-    /// Only letters that came from this topic
+    /// Only dead letters that came from this topic
     #[arg(long, value_name = "TOPIC")]
     source: Option<String>,
-    /// Only letters of the last MINUTES
+    /// Only dead letters of the last MINUTES
     #[arg(long, value_name = "MINUTES")]
     last_minutes: Option<u32>,
-    /// Also letters that were sent back before
+    /// Also dead letters that were redriven before
     #[arg(long)]
     include_redriven: bool,
 }
@@ -94,7 +94,10 @@ impl Letters {
         };
         let scan = Scan::begin(&self.cluster, &self.reading, selection, None).await?;
         for partition in scan.unreadable() {
-            eprintln!("WARN {}-{partition} has no leader: its letters are left out", self.topic);
+            eprintln!(
+                "WARN {}-{partition} has no leader: its dead letters are left out",
+                self.topic
+            );
         }
         Ok(scan)
     }
@@ -113,7 +116,7 @@ impl Letters {
 pub(super) fn warn_of_unsearched(scan: &Scan) {
     if scan.unsearched() > 0 {
         eprintln!(
-            "WARN letters that were not searched, because their originals cannot be read: {}",
+            "WARN dead letters that were not searched, because their originals cannot be read: {}",
             scan.unsearched()
         );
     }

@@ -39,10 +39,10 @@ pub struct ShareGroupsArgs {
     /// Let a group that has no members forget the topics in --topic
     #[arg(long)]
     delete_offsets: bool,
-    /// Make sleepers of --topic due now: one with --offset, those that --search finds, or --all-sleepers
+    /// Make delayed records of --topic due now: one with --offset, those that --search finds, or --all-delayed
     #[arg(long)]
     wake: bool,
-    /// Never deliver sleepers of --topic to the group; they are chosen as for --wake
+    /// Never deliver delayed records of --topic to the group; they are chosen as for --wake
     #[arg(long)]
     cancel: bool,
 
@@ -68,11 +68,11 @@ pub struct ShareGroupsArgs {
     /// Show the group's state, with --describe; with --list, show states, or only groups in these
     #[arg(long, value_name = "STATES", num_args = 0..=1, default_missing_value = "")]
     state: Option<String>,
-    /// Show what waits, who holds what, what is dead, and why a partition stands still, with --describe
+    /// Show the backlog, who holds which records, dead letters, and why a partition is stalled, with --describe
     #[arg(long)]
     queue: bool,
-    /// Show the records that wait for a delay or a back-off, and until when, with --describe
-    #[arg(long)]
+    /// Show the delayed records, which wait for a delay or a back-off, and when they are due, with --describe
+    #[arg(long = "delayed", visible_alias = "sleepers")]
     sleepers: bool,
     /// Show more, with --describe
     #[arg(long)]
@@ -191,7 +191,7 @@ impl ShareGroupsArgs {
         let change = (self.reset_offsets || alters, "--reset-offsets, --wake and --cancel");
         let of_topics = (
             self.reset_offsets || self.delete_offsets || shows_sleepers || alters,
-            "--reset-offsets, --delete-offsets, --describe --sleepers, --wake and --cancel",
+            "--reset-offsets, --delete-offsets, --describe --delayed, --wake and --cancel",
         );
         let flags = [
             ("group", !self.group.is_empty(), (!self.list, "other actions than --list")),
@@ -205,7 +205,7 @@ impl ShareGroupsArgs {
             ("offsets", self.offsets, describe),
             ("members", self.members, describe),
             ("queue", self.queue, describe),
-            ("sleepers", self.sleepers, describe),
+            ("delayed", self.sleepers, describe),
             ("verbose", self.verbose, describe),
             ("all-topics", self.all_topics, reset),
             ("dry-run", self.dry_run, change),
@@ -227,7 +227,7 @@ impl ShareGroupsArgs {
         if given.into_iter().filter(|given| *given).count() > 1 {
             bail!(
                 "--describe takes at most one of these options: --members, --offsets, --queue, \
-                 --sleepers, --state"
+                 --delayed, --state"
             );
         }
         Ok(match self.state.as_deref() {
@@ -313,7 +313,7 @@ mod tests {
             ("--describe --group g --state", Action::Describe(View::State)),
             ("--describe --group g --queue", Action::Describe(View::Queue)),
             (
-                "--describe --all-groups --sleepers",
+                "--describe --all-groups --delayed",
                 Action::Describe(View::Sleepers(Shown::Sums(None, 20))),
             ),
             ("--delete --group g --group h", Action::Delete),
@@ -332,11 +332,22 @@ mod tests {
     }
 
     #[test]
+    fn released_names_of_flags_are_aliases() {
+        for (released, main) in [
+            ("--describe --sleepers --max-sleepers 3", "--describe --delayed --max-delayed 3"),
+            ("--wake --topic t --all-sleepers", "--wake --topic t --all-delayed"),
+        ] {
+            let parsed = |flags: &str| action(&format!("--group g {flags}")).unwrap();
+            assert_eq!(parsed(released), parsed(main), "{released}");
+        }
+    }
+
+    #[test]
     fn only_one_named_sleeper_is_altered_without_execute() {
         for (flags, executes) in [
             ("--offset 5", true),
             ("--offset 5 --dry-run", false),
-            ("--all-sleepers", false),
+            ("--all-delayed", false),
             ("--search a --in key", false),
             ("--json-path a.b --execute", true),
         ] {
@@ -369,22 +380,22 @@ mod tests {
             ("--reset-offsets --group g --all-topics --to-latest", "--execute and --dry-run"),
             ("--reset-offsets --group g --to-latest --execute", "--all-topics, --from-file"),
             ("--reset-offsets --group g --all-topics --execute", "--to-earliest"),
-            ("--describe --group g --sleepers --queue", "at most one"),
-            ("--describe --group g --topic t", "--describe --sleepers"),
+            ("--describe --group g --delayed --queue", "at most one"),
+            ("--describe --group g --topic t", "--describe --delayed"),
             ("--describe --group g --offset 1", "--offset goes only"),
-            ("--describe --group g --sleepers --offset 1", "--topic TOPIC:0"),
-            ("--describe --group g --sleepers --topic t --topic u", "only one --topic"),
-            ("--describe --group g --sleepers --search a", "only with --wake and --cancel"),
-            ("--describe --group g --sleepers --max-sleepers 1001", "0..=1000"),
-            ("--wake --cancel --group g --topic t --all-sleepers", "exactly one action"),
-            ("--wake --all-groups --topic t --all-sleepers", "--all-groups goes only"),
-            ("--wake --group g --all-sleepers", "--group, --topic"),
+            ("--describe --group g --delayed --offset 1", "--topic TOPIC:0"),
+            ("--describe --group g --delayed --topic t --topic u", "only one --topic"),
+            ("--describe --group g --delayed --search a", "only with --wake and --cancel"),
+            ("--describe --group g --delayed --max-delayed 1001", "0..=1000"),
+            ("--wake --cancel --group g --topic t --all-delayed", "exactly one action"),
+            ("--wake --all-groups --topic t --all-delayed", "--all-groups goes only"),
+            ("--wake --group g --all-delayed", "--group, --topic"),
             ("--wake --group g --topic t", "exactly one of: --offset"),
             ("--wake --group g --topic t:0 --offset -1", "negative"),
             ("--cancel --group g --topic t:0,1 --offset 1", "--topic t:0"),
-            ("--cancel --group g --topic t --search a --all-sleepers", "exactly one of: --offset"),
-            ("--cancel --group g --topic t --all-sleepers --in key", "--search"),
-            ("--cancel --group g --topic t --all-sleepers --execute --dry-run", "not go together"),
+            ("--cancel --group g --topic t --search a --all-delayed", "exactly one of: --offset"),
+            ("--cancel --group g --topic t --all-delayed --in key", "--search"),
+            ("--cancel --group g --topic t --all-delayed --execute --dry-run", "not go together"),
         ] {
             let error = action(line).unwrap_err().to_string();
             assert!(error.contains(says), "{line}: {error}");

@@ -82,8 +82,8 @@ fn warn_of_sleepers<'a>(reset: impl Iterator<Item = &'a ShareOffset>, executes: 
     let count: i64 = reset.map(|it| it.sleeping + it.due).sum();
     if count > 0 {
         eprintln!(
-            "WARN the reset {} the records that sleep or wait for their key: {count}. Those before the \
-             new offsets are never delivered; 'ottla share-groups --describe --sleepers' shows what sleeps",
+            "WARN the reset {} the records that are delayed or wait for their key: {count}. Those before the \
+             new offsets are never delivered; 'ottla share-groups --describe --delayed' shows the delayed ones",
             if executes { "drops" } else { "would drop" }
         );
     }

@@ -205,7 +205,7 @@ impl Ledger {
         let ClientFailure::Refused { code, message } = failure else { return failure };
         let why = message.unwrap_or_else(|| code.message().to_owned());
         let message = format!(
-            "cannot use the topic '{}', which remembers the letters that were sent back: {}",
+            "cannot use the topic '{}', which remembers the dead letters that were redriven: {}",
             self.log.topic,
             why.trim_end_matches('.')
         );

@@ -37,7 +37,9 @@ impl FromStr for LetterId {
 
     fn from_str(text: &str) -> Result<LetterId, String> {
         let id = text.split_once(':').and_then(|(partition, offset)| id_of(partition, offset));
-        id.ok_or_else(|| "a letter is named by its partition and offset, such as 0:17".to_owned())
+        id.ok_or_else(|| {
+            "a dead letter is named by its partition and offset, such as 0:17".to_owned()
+        })
     }
 }
 
@@ -136,19 +138,19 @@ pub enum Obstacle {
     Forbidden { right: &'static str, topic: TopicName },
     #[error(
         "it has only headers, and the original at offset {1} of {0} is gone; with \
-         errors.deadletterqueue.copy.record.enable=true a group's letters keep a copy"
+         errors.deadletterqueue.copy.record.enable=true a group's dead letters keep a copy"
     )]
     Gone(TopicPartition, Offset),
     #[error(
         "it has only headers, and the record at offset {1} of {0} may be another: its topic was \
-         created anew, or it is newer than the letter; the letter can be sent back with a value that you give"
+         created anew, or it is newer than the dead letter; it can be redriven with a value that you give"
     )]
     Replaced(TopicPartition, Offset),
     #[error(
-        "its record has died again after redrive number {0}; mend the cause, then raise the limit"
+        "its record has failed again after redrive number {0}; fix the cause, then raise the limit"
     )]
     TooOften(u32),
-    #[error("it was sent back before")]
+    #[error("it was redriven before")]
     Redriven,
     /// By its source, or for a doubt about its original.
     #[error("{0}")]

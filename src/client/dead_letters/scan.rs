@@ -94,7 +94,7 @@ impl Selection {
     /// The error for one letter that was not found.
     pub(super) fn missing(&self, id: LetterId) -> ClientFailure {
         let of = self.group.as_ref().map(|group| format!(" of group '{group}'"));
-        let message = format!("'{}' has no letter {id}{}", self.topic, of.unwrap_or_default());
+        let message = format!("'{}' has no dead letter {id}{}", self.topic, of.unwrap_or_default());
         ClientFailure::Refused { code: ErrorCode::ResourceNotFound, message: Some(message) }
     }
 }

@@ -177,7 +177,7 @@ impl Sources {
         Ok(doubt.map(|why| {
             Obstacle::Refused(format!(
                 "it has only headers, and {why}, so the record at offset {offset} of {source} may be \
-                 another; if that topic was not created again since the letter was written, say so with \
+                 another; if that topic was not created again since the dead letter was written, say so with \
                  --trust-source (over HTTP: trust_source)"
             ))
         }))

@@ -19,8 +19,9 @@ const READ_UNINITIALIZED: &str = "Read operation on uninitialized share partitio
 const WRITE_UNINITIALIZED: &str = "Write operation on uninitialized share partition not allowed.";
 const BAD_BATCH: &str = "A state batch has a negative offset or count, or ends before it begins.";
 const TOO_MANY_BATCHES: &str = "The share partition would have too many state batches.";
-const TOO_MANY_PAGES: &str = "The request reads too many pages of sleepers.";
-const NO_SUCH_PAGE: &str = "The share partition has no such page of sleepers in that state epoch.";
+const TOO_MANY_PAGES: &str = "The request reads too many pages of delayed records.";
+const NO_SUCH_PAGE: &str =
+    "The share partition has no such page of delayed records in that state epoch.";
 
 /// A response, and the records that it needs.
 type Decided = Result<(StateResponse, Vec<ShareStateRecord>), StateError>;

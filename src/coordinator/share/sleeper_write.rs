@@ -13,13 +13,14 @@ use ottla_types::share::{SharePartitionKey, StateEpoch};
 use ottla_types::sleepers::{PageId, Sleeper, SleeperPage, SleeperWrite};
 use ottla_types::{ErrorCode, Offset};
 
-const OUT_OF_SEQUENCE: &str = "The write of sleepers does not follow the last one that is stored.";
-const TOO_LARGE: &str = "The write changes too many sleepers or pages.";
-const BAD_SLEEPER: &str = "A sleeper or a loss has a negative offset or count.";
+const OUT_OF_SEQUENCE: &str =
+    "The write of delayed records does not follow the last one that is stored.";
+const TOO_LARGE: &str = "The write changes too many delayed records or pages.";
+const BAD_SLEEPER: &str = "A delayed record or a loss has a negative offset or count.";
 const BAD_PAGE: &str =
-    "A page of sleepers is empty, too long, unsorted, or not as its header says.";
+    "A page of delayed records is empty, too long, unsorted, or not as its header says.";
 const PAGE_EXISTS: &str = "The share partition has a page with that id already.";
-const TOO_MANY: &str = "The share partition would have too many loose sleepers or pages.";
+const TOO_MANY: &str = "The share partition would have too many loose delayed records or pages.";
 
 /// The most bytes in the keys of one write's pages and tombstones. Each repeats the group's id.
 const MAX_KEY_BYTES: usize = 32 << 20;

@@ -36,7 +36,7 @@ pub(super) type Topics<T> = Vec<(Uuid, Vec<(i32, T)>)>;
 
 type Operation = Result<StateOperation, StateError>;
 
-const BAD_SLEEPERS: &str = "The sleepers are damaged, or more than one write may have.";
+const BAD_SLEEPERS: &str = "The delayed records are corrupt, or more than one write may have.";
 
 /// A request to share coordinators.
 pub(super) trait StateApi: Request {

@@ -33,26 +33,26 @@ export function letters(queue, query, signal) {
   const alert = h('div');
   const told = h('div.told');
   const more = h('div.more');
-  const detail = h('aside.detail', { 'aria-label': 'Letter', hidden: true });
+  const detail = h('aside.detail', { 'aria-label': 'Dead letter', hidden: true });
   const list = table({
     label: 'Dead letters', signal, key: (row) => row.letter, open: choose, walked: choose, chosen: (row) => row.letter === chosen,
     empty: () => listing?.next === null && nothing(listing),
     columns: [
-      { name: 'Letter', width: '6.5rem', cell: (row) => row.letter },
-      { name: 'Died', width: '12.5rem', class: 'wide mono', cell: (row) => time(row.died_at_ms) },
+      { name: 'Position', width: '6.5rem', cell: (row) => row.letter },
+      { name: 'Failed at', width: '12.5rem', class: 'wide mono', cell: (row) => time(row.died_at_ms) },
       { name: 'Came from', width: '18%', class: 'roomy', cell: ({ source }) => `${source.topic}-${source.partition}` },
       { name: 'Deliveries', width: '5.5rem', class: 'number wide', cell: (row) => count(row.source.delivery_count) },
       { name: 'Key', width: '15%', class: 'mono roomy', cell: ({ message }) => message && preview(message.key, listing.find, 'key') },
       {
         name: 'Value', class: 'mono',
-        cell: ({ message, problem: why, is_redriven: isSent }) => [isSent && [badge('sent back', 'good'), ' '],
+        cell: ({ message, problem: why, is_redriven: isSent }) => [isSent && [badge('redriven', 'good'), ' '],
           message ? preview(message.value, listing.find, 'value') : h('span.hint', { title: why }, 'The record cannot be read')],
       },
     ],
   });
   const tools = h('div', { hidden: true }, about, progress,
     h('form.toolbar', { onsubmit: (event) => { event.preventDefault(); begin(); } },
-      text, part, hours, h('button', null, 'Search'), h('label.check', null, withSent, 'Also those sent back')),
+      text, part, hours, h('button', null, 'Search'), h('label.check', null, withSent, 'Include redriven')),
     alert, told, h('div.split', null, h('div', null, list.element, more), detail));
   const none = h('div');
   const watch = follow(queue, progress, signal, () => begin());
@@ -101,14 +101,14 @@ export function letters(queue, query, signal) {
     const { next, left, isLoading, isSearch, unsearched, unreadable, wanted } = listing;
     list.set(rows);
     draw(told, h('span', { role: 'status' },
-      (rows.length > 0 || next === null) && `${plural(rows.length, 'letter')}${isSearch ? ' found' : ''}${next === null ? '. ' : ' so far. '}`,
+      (rows.length > 0 || next === null) && `${plural(rows.length, 'dead letter')}${isSearch ? ' found' : ''}${next === null ? '. ' : ' so far. '}`,
       next && `${count(left)} more to look at. `,
       unsearched > 0 && `${count(unsearched)} could not be searched: their originals cannot be read. `,
       unreadable.length > 0 && h('b.bad', null, `Partitions without a leader are missing: ${unreadable.join(', ')}.`)),
     h('div.actions', null,
       h('button', { type: 'button', onclick: () => begin() }, 'Refresh'),
       canChange() && rows.length > 0 && h('button.primary', { type: 'button', onclick: () => sendMany(queue, isSearch && wanted, watch) },
-        isSearch ? 'Send back all that match…' : 'Send back all…')));
+        isSearch ? 'Redrive all that match…' : 'Redrive all…')));
     draw(more, isLoading
       ? [h('span.hint', null, 'Reading… '), next && h('button', { type: 'button', onclick: () => { listing.isUnwanted = true; } }, 'Stop')]
       : next && h('button', { type: 'button', onclick: () => load(listing) }, 'More'));
@@ -143,7 +143,7 @@ export function letters(queue, query, signal) {
       tools.hidden = !topic;
       draw(none, !topic && missing(queue, dead));
       draw(about, topic && ['In ', h('a', { href: link(['topics', topic]) }, topic), ', by partition, the oldest first. ',
-        dead.copies_record ? 'A letter has a copy of its record.' : 'A letter has only headers: its record is read from the source.']);
+        dead.copies_record ? 'A dead letter has a copy of its record.' : 'A dead letter has only headers: its record is read from the source.']);
       // The list stands still while somebody works with it, but the first letters of an empty one appear.
       const isEmpty = listing && !rows.length && !listing.isLoading && !listing.isSearch;
       if (topic && (topic !== listing?.topic || (isEmpty && dead.letters !== listing.inTopic))) begin();
@@ -158,26 +158,26 @@ function details(topic, letter, { find, close, send }) {
   const original = link(['topics', source.topic], { at: `${source.partition}:${source.offset}` });
   const tooLong = message && isTooLong(message);
   return h('div', null,
-    h('div.head', null, h('h2', null, `Letter ${letter.letter} `, letter.is_redriven && badge('sent back', 'good')),
+    h('div.head', null, h('h2', null, `Dead letter ${letter.letter} `, letter.is_redriven && badge('redriven', 'good')),
       h('button.quiet', { type: 'button', 'aria-label': 'Close', title: 'Close (Esc)', onclick: close }, '✕')),
     h('p.facts', null, 'From ', h('a', { href: original }, `${source.topic}-${source.partition}, offset ${count(source.offset)}`),
       `. Given up at ${time(letter.died_at_ms)}`,
       source.delivery_count != null && ` after ${plural(source.delivery_count, 'delivery', 'deliveries')}`,
       source.reason ? `: ${source.reason.replace(/\.$/, '')}.` : '.',
-      letter.redrives > 0 && ` Its record was sent back ${plural(letter.redrives, 'time')} before.`),
+      letter.redrives > 0 && ` Its record was redriven ${plural(letter.redrives, 'time')} before.`),
     message
       ? contents(letter.is_copy ? topic : source.topic, message, find)
       : h('div.notice.warn', null, h('span', null, `The record cannot be shown: ${letter.problem}.`)),
     send && h('div.actions', null,
-      message && h('button.primary', { type: 'button', onclick: () => send(false) }, letter.is_redriven ? 'Send back again…' : 'Send back…'),
+      message && h('button.primary', { type: 'button', onclick: () => send(false) }, letter.is_redriven ? 'Redrive again…' : 'Redrive…'),
       h('button', { type: 'button', disabled: tooLong, title: tooLong ? 'It is too long for a form' : '', onclick: () => send(true) },
-        message ? 'Edit and send back…' : 'Write a record in its place…')));
+        message ? 'Edit and redrive…' : 'Write a record in its place…')));
 }
 
 function nothing({ isSearch, withSent }) {
-  if (isSearch) return empty('No letter matches');
+  if (isSearch) return empty('No dead letter matches');
   return empty('No dead letters', h('p', null, 'Records that are rejected, or delivered too often, appear here.',
-    !withSent && ' Those that were sent back are left out.'));
+    !withSent && ' Those that were redriven are left out.'));
 }
 
 /** A group's name may have any character, and the command is pasted into a shell. */
@@ -188,7 +188,7 @@ function missing(queue, dead) {
   if (dead) return empty(`The topic “${dead.topic}” does not exist`, h('p', null, 'The dead letters of this queue are meant for it. Create it:'), create(dead.topic));
   const name = `dlq.${queue.replace(/[^\w.-]+/g, '-').slice(0, 200)}`;
   return empty('This queue keeps no dead letters',
-    h('p', null, 'Records that are rejected, or delivered too often, are passed over. To keep a letter of each, create a topic:'), create(name),
+    h('p', null, 'Records that are rejected, or delivered too often, are passed over. To keep a dead letter of each, create a topic:'), create(name),
     h('p', null, 'Then name it in the group’s configuration:'),
     command(`ottla configs --alter --group ${quoted(queue)} --add-config errors.deadletterqueue.topic.name=${name}`));
 }

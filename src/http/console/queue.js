@@ -16,7 +16,7 @@ import { go, link } from './router.js';
 import { sleepers } from './sleepers.js';
 import { figure, table } from './table.js';
 
-const TABS = { '': 'Records', sleeping: 'Sleeping', letters: 'Dead letters' };
+const TABS = { '': 'Records', sleeping: 'Delayed', letters: 'Dead letters' };
 const MOST_NAMED = 8;
 
 export function show(main, { path: [, name, tab = ''], query }, signal) {
@@ -65,17 +65,17 @@ function settings({ backoff_ms: pauses, orders_keys: isOrdered }) {
 function totals({ group_id: name, counts, dead_letters: dead }) {
   const number = (value, label, title, kind) => h('div.number', { class: kind, title }, h('b', null, value), h('span', null, label));
   return [
-    number(count(counts.waiting), 'waiting', 'No member holds them, they do not sleep, and they are not done'),
+    number(count(counts.waiting), 'waiting', 'No member holds them, they are not delayed, and they are not done'),
     number(count(counts.in_flight), 'in flight', 'Members hold them'),
-    number(count(counts.sleeping), h('a', { href: link(['queues', name, 'sleeping']) }, 'sleeping'), 'Their delay or back-off is not over'),
+    number(count(counts.sleeping), h('a', { href: link(['queues', name, 'sleeping']) }, 'delayed'), 'Their delay or back-off is not over'),
     counts.lost > 0 && number(count(counts.lost), h('a', { href: link(['queues', name, 'sleeping']) }, 'lost'),
-      'Retention or compaction removed them while they slept', 'bad'),
+      'Retention or compaction removed them before they were due', 'bad'),
     number(count(counts.retrying), 'tried again', 'Their first delivery has failed. Known while members fetch',
       counts.retrying > 0 && 'warn'),
     number(count(counts.dead), 'given up lately', 'Rejected or delivered too often, since the leaders began to serve these members',
       counts.dead > 0 && 'warn'),
     dead && number(count(dead.exists ? dead.letters : 0), h('a', { href: link(['queues', name, 'letters']) }, 'dead letters'),
-      `The letters in ${dead.topic} that were not sent back, of all groups that use it`),
+      `The dead letters in ${dead.topic} that were not redriven, of all groups that use it`),
     number(age(counts.oldest_age_ms), 'age of the oldest', 'Of the records that wait or are in flight'),
   ];
 }
@@ -86,7 +86,7 @@ function standstills(partitions) {
   return reasons.size > 0 && h('ul.attention', { 'aria-live': 'polite' }, [...reasons].slice(0, MOST_NAMED).map(([reason, those]) => {
     const names = those.slice(0, MOST_NAMED).map(place).join(', ');
     const more = those.length > MOST_NAMED ? ` and ${count(those.length - MOST_NAMED)} more` : '';
-    return h('li', null, h('b', null, `${names}${more} ${those.length === 1 ? 'stands' : 'stand'} still. `), reason);
+    return h('li', null, h('b', null, `${names}${more} ${those.length === 1 ? 'is' : 'are'} stalled. `), reason);
   }), reasons.size > MOST_NAMED && h('li', null, `${plural(reasons.size - MOST_NAMED, 'more reason')}: see the marked partitions.`));
 }
 
@@ -109,7 +109,7 @@ function records(queue, query, signal) {
       figure('Start offset', '7.5rem', (row) => row.start_offset, { class: 'wide' }),
       figure('Waiting', '6.5rem', (row) => row.counts.waiting),
       figure('In flight', '6rem', (row) => row.counts.in_flight),
-      figure('Sleeping', '6rem', (row) => row.counts.sleeping, { class: 'wide' }),
+      figure('Delayed', '6rem', (row) => row.counts.sleeping, { class: 'wide' }),
       figure('Tried again', '6.5rem', (row) => row.counts.retrying, { class: 'roomy' }),
       figure('Given up', '6rem', (row) => row.counts.dead, { class: 'wide', live: true }),
       figure('Oldest', '5.5rem', (row) => row.counts.oldest_age_ms, { class: 'roomy', format: age }),
@@ -175,7 +175,7 @@ function unknown(name) {
 function drop(name) {
   ask({
     title: 'Delete this queue?', action: 'Delete', danger: true, typed: name,
-    fields: [h('p', null, 'The share group forgets which records are done, and which sleep. Its topics and its dead letters stay. '
+    fields: [h('p', null, 'The share group forgets which records are done, and which are delayed. Its topics and its dead letters stay. '
       + 'Members that join again start where share.auto.offset.reset says.')],
     submit: async () => {
       await remove(['groups', name]);

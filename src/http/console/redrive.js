@@ -19,15 +19,15 @@ const limitField = (input) => field('Skip a record after this many redrives', in
 const trustField = (input) => h('label.check', null, input, 'The source was not deleted and created again since (asked where that is in doubt)');
 
 function everybody(topics) {
-  return h('div.notice.warn', null, h('span', null, `Every group that reads ${topics.join(' or ')} gets what is sent back, not only this queue. `
+  return h('div.notice.warn', null, h('span', null, `Every group that reads ${topics.join(' or ')} gets what is redriven, not only this queue. `
     + 'To them it is a new record, even if they have processed the original.'));
 }
 
 function skips({ skips: named, skipped, unsearched, unreadable }) {
   return (skipped + unsearched + unreadable.length) > 0 && h('ul.sentences', null,
-    named.map(({ letter, reason }) => h('li', null, `Letter ${letter} is skipped: ${reason}.`)),
+    named.map(({ letter, reason }) => h('li', null, `Dead letter ${letter} is skipped: ${reason}.`)),
     skipped > named.length && h('li', null, `${count(skipped - named.length)} more are skipped.`),
-    unsearched > 0 && h('li', null, `${plural(unsearched, 'letter')} could not be searched: the originals cannot be read.`),
+    unsearched > 0 && h('li', null, `${plural(unsearched, 'dead letter')} could not be searched: the originals cannot be read.`),
     unreadable.length > 0 && h('li', null, `Partitions without a leader are left out: ${unreadable.join(', ')}.`));
 }
 
@@ -46,7 +46,7 @@ export function sendMany(queue, search, begun) {
     const isAll = dry.state === 'done';
     const time = rate.validity.valid && dry.sent > 0 && `, in ${isAll ? 'about' : 'more than'} ${lasting(dry.sent / rate.value)}`;
     draw(outcome,
-      h('p', null, h('b', null, `${isAll ? '' : 'At least '}${plural(dry.sent, 'letter')}`), ' would be sent back', time, '.',
+      h('p', null, h('b', null, `${isAll ? '' : 'At least '}${plural(dry.sent, 'dead letter')}`), ' would be redriven', time, '.',
         !isAll && ` The dry run has left ${count(dry.left_offsets)} uncounted.`),
       h('div.preview', null, skips(dry)), dry.sent > 0 && everybody(dry.topics));
   };
@@ -56,7 +56,7 @@ export function sendMany(queue, search, begun) {
     const { signal } = trying;
     dry = null;
     ready(false);
-    draw(outcome, h('p.hint', null, 'A dry run counts the letters…'));
+    draw(outcome, h('p.hint', null, 'A dry run counts the dead letters…'));
     try {
       dry = await post(path(queue), { ...chosen, trust_source: trust.checked, max_redrives: Number(limit.value) }, signal);
       ready(dry.sent > 0 || dry.state !== 'done');
@@ -66,10 +66,10 @@ export function sendMany(queue, search, begun) {
     }
   }
   ask({
-    title: search ? 'Send back all letters that match?' : 'Send back all letters?', action: 'Send back', wide: true,
+    title: search ? 'Redrive all dead letters that match?' : 'Redrive all dead letters?', action: 'Redrive', wide: true,
     waits: (given) => { ready = given; },
-    fields: [outcome, h('div.pair', null, field('Letters per second', rate), limitField(limit)), trustField(trust),
-      h('p.hint', null, 'Each goes to the partition that it came from. Letters that were sent back before, or that arrive while it runs, are left out.')],
+    fields: [outcome, h('div.pair', null, field('Records per second', rate), limitField(limit)), trustField(trust),
+      h('p.hint', null, 'Each goes to the partition that it came from. Dead letters that were redriven before, or that arrive while it runs, are left out.')],
     submit: async () => {
       await post(path(queue), { ...chosen, trust_source: trust.checked, rate: Number(rate.value), max_redrives: Number(limit.value), execute: true });
       begun();
@@ -88,9 +88,9 @@ export function sendOne(queue, letter, edits, begun) {
   const trust = h('input', { type: 'checkbox' });
   value.input.autofocus = true;
   ask({
-    title: `Send back letter ${letter.letter}${again ? ' again' : ''}?`, action: 'Send back', wide: edits,
+    title: `Redrive dead letter ${letter.letter}${again ? ' again' : ''}?`, action: 'Redrive', wide: edits,
     fields: [
-      h('p', null, `It goes to the end of ${source.topic}-${source.partition}.`, again && ' It was sent back before.'),
+      h('p', null, `It goes to the end of ${source.topic}-${source.partition}.`, again && ' It was redriven before.'),
       ...(edits ? [key.element, value.element, headers.element] : []),
       ...(edits || letter.is_copy ? [] : [trustField(trust)]),
       ...(letter.redrives >= MOST_REDRIVES ? [limitField(limit)] : []), everybody([source.topic]),
@@ -135,13 +135,13 @@ export function follow(queue, place, signal, ended) {
 }
 
 function told(it, stop, close) {
-  const sent = `${plural(it.sent, 'letter')} sent back${it.skipped ? `, ${count(it.skipped)} skipped` : ''}`;
+  const sent = `${plural(it.sent, 'dead letter')} redriven${it.skipped ? `, ${count(it.skipped)} skipped` : ''}`;
   const line = (kind, parts, button) => h(`div.notice.${kind}`, { key: it.state, role: 'status' },
     h('span', null, parts, button), it.state !== 'running' && skips(it));
   const closing = h('button', { type: 'button', onclick: close }, 'Close');
   switch (it.state) {
     case 'running':
-      return line('calm', [h('progress', { max: it.total_offsets || 1, value: it.total_offsets - it.left_offsets, 'aria-label': 'Sent back' }),
+      return line('calm', [h('progress', { max: it.total_offsets || 1, value: it.total_offsets - it.left_offsets, 'aria-label': 'Redriven' }),
         ` ${sent} at ${count(it.rate)} a second, ${count(it.left_offsets)} to look at.`],
       canChange() && h('button', { type: 'button', onclick: stop }, 'Stop'));
     case 'done':

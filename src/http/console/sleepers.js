@@ -43,7 +43,7 @@ export function sleepers(queue, query, signal) {
   const detail = h('aside.detail', { 'aria-label': 'Record', hidden: true });
   const open = (row) => choose(id(row));
   const list = table({
-    label: 'Sleeping records', signal, key: id, open, walked: open, chosen: (row) => id(row) === chosen,
+    label: 'Delayed records', signal, key: id, open, walked: open, chosen: (row) => id(row) === chosen,
     empty: () => last && !last.remarks.some((one) => one.error) && nothing(),
     columns: [
       { name: 'Due', width: '7rem', cell: (row) => due(row.due_ms, now()) },
@@ -155,7 +155,7 @@ function state({ sleeper, reason, now_ms: now }, change) {
   return [
     h('p.facts', null, isDue
       ? `Its ${cause(sleeper)} ended at ${time(sleeper.due_ms)}. It waits for its turn.`
-      : `It sleeps for its ${cause(sleeper)}, and is due ${due(sleeper.due_ms, now)}, at ${time(sleeper.due_ms)}.`,
+      : `It waits for its ${cause(sleeper)}, and is due ${due(sleeper.due_ms, now)}, at ${time(sleeper.due_ms)}.`,
     sleeper.holds_key && ' The later records of its key wait for it.'),
     canChange() && h('div.actions.part', null,
       !isDue && h('button.primary', { type: 'button', onclick: () => change('wake') }, 'Wake it…'),
@@ -176,7 +176,7 @@ function remarks(all, noticed) {
 }
 
 function nothing() {
-  return empty('No record sleeps',
-    h('p', null, 'A record sleeps if it has the header ', h('code', null, 'ottla.delay.ms'), ' or ', h('code', null, 'ottla.deliver.at'),
+  return empty('No delayed records',
+    h('p', null, 'A record is delayed if it has the header ', h('code', null, 'ottla.delay.ms'), ' or ', h('code', null, 'ottla.deliver.at'),
       ', or after a failed delivery if the group has ', h('code', null, 'ottla.share.backoff.ms'), '.'));
 }

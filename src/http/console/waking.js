@@ -39,7 +39,7 @@ export function changeOne(queue, action, { topic, partition, offset }, changed) 
     fields: [h('p', null, effect)],
     submit: async () => {
       const { records } = await execute(queue, { action, topic, partition, offset }, changed);
-      if (!records) throw new ApiError(`Not ${done}:`, 'it no longer sleeps.');
+      if (!records) throw new ApiError(`Not ${done}:`, 'it is no longer delayed.');
     },
   });
 }
@@ -72,18 +72,18 @@ export function changeMany(queue, action, topics, changed) {
       if (signal.aborted) return;
       ready(dry.records > 0);
       draw(outcome, h('p', null, h('b', null, `${dry.is_complete ? '' : 'At least '}${plural(dry.records, 'record')}`), ` would be ${done}`,
-        text.value ? '. ' : ': all that sleep. ', text.value && matches(dry, { q: text.value, in: part.value })), gaps(dry));
+        text.value ? '. ' : ': all that are delayed. ', text.value && matches(dry, { q: text.value, in: part.value })), gaps(dry));
     } catch (error) {
       if (!signal.aborted) draw(outcome, problem(error, () => dryRun()));
     }
   }
   ask({
-    ...question(action, 'the records'), title: `${verb} records that sleep?`, wide: true, typed: action === 'cancel' && queue,
+    ...question(action, 'the records'), title: `${verb} delayed records?`, wide: true, typed: action === 'cancel' && queue,
     waits: (given) => { ready = given; },
     fields: [
       h('div.pair', null, field('Text to find', text, 'Leave it empty for all. Case is ignored'), field('Where', part)),
       ...(topics.length > 1 ? [field('Topic', topic)] : []), outcome,
-      h('p.hint', null, effect, ' Records that begin to sleep before you confirm are taken too.'),
+      h('p.hint', null, effect, ' Records that become delayed before you confirm are taken too.'),
     ],
     submit: () => execute(queue, chosen(), changed),
   }).then(() => trying.abort());
@@ -92,7 +92,7 @@ export function changeMany(queue, action, topics, changed) {
 
 function matches({ partitions }, search) {
   const topics = [...new Set(partitions.filter((one) => one.records).map((one) => one.topic))].slice(0, MOST_NAMED);
-  return topics.length > 0 && ['See the matches, also those that do not sleep, in ', topics.map((name, at) =>
+  return topics.length > 0 && ['See the matches, also those that are not delayed, in ', topics.map((name, at) =>
     [at > 0 && ', ', h('a', { href: link(['topics', name], search), target: '_blank' }, name)]), '.'];
 }
 

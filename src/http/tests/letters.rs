@@ -83,7 +83,7 @@ async fn letters_are_read_and_sent_back_with_the_users_rights() {
         ("admin", REDRIVE, one("0:1"), 200, "in a loop"),
         ("admin", REDRIVE, one("0:2"), 200, "missing-0 does not exist"),
         ("admin", REDRIVE, one("0:3"), 200, "internal topic"),
-        ("admin", REDRIVE, json!({"letter": "0:4"}), 404, "has no letter 0:4"),
+        ("admin", REDRIVE, json!({"letter": "0:4"}), 404, "has no dead letter 0:4"),
         ("admin", REDRIVE, json!({"all": true}), 200, r#""sent":1,"skipped":3"#),
         ("admin", "GET /api/v1/topics/missing", Value::Null, 404, "does not exist"),
     ] {

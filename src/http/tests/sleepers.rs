@@ -164,7 +164,7 @@ async fn sleepers_are_listed_counted_cancelled_and_woken() {
             ("GET /api/v1/queues/g/sleepers?page=1", nothing(), 400, "previous response"),
             ("GET /api/v1/queues/g/sleepers/t/1/0", nothing(), 404, "does not read"),
             ("GET /api/v1/queues/g/sleepers/t/0/-1", nothing(), 400, "begin at 0"),
-            ("GET /api/v1/queues/g/sleepers/t/0/3", nothing(), 200, "does not sleep"),
+            ("GET /api/v1/queues/g/sleepers/t/0/3", nothing(), 200, "is not delayed"),
             ("GET /api/v1/queues/g/sleepers/t/0/4", nothing(), 200, "no such record"),
             (CHANGE, with(json!({})), 400, "say one of"),
             (CHANGE, with(json!({"all": true, "search": {"query": "tea"}})), 400, "say one of"),

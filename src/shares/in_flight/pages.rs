@@ -47,7 +47,7 @@ impl Pages {
     pub fn add(&mut self, level: u8, sleepers: &[Sleeper]) {
         for part in sleepers.chunks(MAX_PAGE_SLEEPERS) {
             let page = SleeperPage::new(PageId(self.next_id), level, part.to_vec());
-            assert!(page.is_some(), "sleepers are out of order");
+            assert!(page.is_some(), "delayed records are out of order");
             self.headers.extend(page.iter().map(|page| (page.header.first, page.header)));
             self.added.extend(page);
             (self.next_id, self.may_overlap) = (self.next_id + 1, true);

@@ -143,7 +143,7 @@ impl Sleepers {
             if self.pages.headers().any(|it| it.lowest_offset < end && it.highest_offset >= start) {
                 return Err(refusal(
                     start,
-                    "the member does not hold it: it is done, or it sleeps",
+                    "the member does not hold it: it is done, or it is delayed",
                 ));
             }
         }

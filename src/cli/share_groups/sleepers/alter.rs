@@ -69,7 +69,7 @@ async fn one_record(
         {
             Ok(line + "\n")
         }
-        RecordSleep::Sleeps { .. } => bail!("{line} It fell asleep just now: try again."),
+        RecordSleep::Sleeps { .. } => bail!("{line} It was delayed just now: try again."),
         _ => bail!("{line}"),
     }
 }
@@ -99,7 +99,7 @@ fn summary(group: &str, change: &SleeperChange, altered: &[AlteredSleepers]) -> 
     let count: i64 = altered.iter().map(|done| done.count).sum();
     let plural = if count == 1 { "" } else { "s" };
     let mut text = table(columns, rows, &[]);
-    text += &format!("\n{} {count} sleeper{plural}.\n", verb(change));
+    text += &format!("\n{} {count} delayed record{plural}.\n", verb(change));
     for AlteredSleepers { partition, unread_offset, .. } in altered {
         if let Some(offset) = unread_offset {
             text += &format!(

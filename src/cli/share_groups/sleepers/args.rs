@@ -15,14 +15,15 @@ const DEFAULT_LISTED: u16 = 20;
 
 #[derive(Debug, Clone, Args)]
 pub(in crate::share_groups) struct SleeperArgs {
-    /// One record of --topic TOPIC:PARTITION, with --sleepers, --wake or --cancel
+    /// One record of --topic TOPIC:PARTITION, with --delayed, --wake or --cancel
     #[arg(long, value_name = "OFFSET", allow_negative_numbers = true)]
     offset: Option<i64>,
-    /// The most sleepers to list, with --sleepers (default: 20)
-    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(..=1_000))]
+    /// The most delayed records to list, with --delayed (default: 20)
+    #[arg(long = "max-delayed", visible_alias = "max-sleepers", value_name = "COUNT")]
+    #[arg(value_parser = clap::value_parser!(u16).range(..=1_000))]
     max_sleepers: Option<u16>,
-    /// All sleepers of --topic, with --wake or --cancel
-    #[arg(long)]
+    /// All delayed records of --topic, with --wake or --cancel
+    #[arg(long = "all-delayed", visible_alias = "all-sleepers")]
     all_sleepers: bool,
     #[command(flatten)]
     content: SearchArgs,
@@ -49,11 +50,11 @@ pub(in crate::share_groups) type Companion = (&'static str, bool, (bool, &'stati
 impl SleeperArgs {
     pub fn companions(&self, describes: bool, alters: bool) -> [Companion; 5] {
         let alter = (alters, "--wake and --cancel");
-        let either = (describes || alters, "--describe --sleepers, --wake and --cancel");
+        let either = (describes || alters, "--describe --delayed, --wake and --cancel");
         [
             ("offset", self.offset.is_some(), either),
-            ("max-sleepers", self.max_sleepers.is_some(), (describes, "--describe --sleepers")),
-            ("all-sleepers", self.all_sleepers, alter),
+            ("max-delayed", self.max_sleepers.is_some(), (describes, "--describe --delayed")),
+            ("all-delayed", self.all_sleepers, alter),
             ("search", self.content.search.is_some(), alter),
             ("json-path", self.content.json_path.is_some(), alter),
         ]
@@ -63,7 +64,7 @@ impl SleeperArgs {
         let topic = one_topic(topics)?;
         match (self.record(topic.as_ref())?, topic) {
             (Some(_), _) if self.max_sleepers.is_some() => {
-                bail!("--offset and --max-sleepers do not go together")
+                bail!("--offset and --max-delayed do not go together")
             }
             (Some(offset), Some(topic)) => Ok(Shown::Record(topic, offset)),
             (_, topic) => {
@@ -88,7 +89,7 @@ impl SleeperArgs {
             (None, None, true) => SleeperChoice::All,
             _ => bail!(
                 "--wake and --cancel take exactly one of: --offset, a search (--search, \
-                 --json-path), --all-sleepers"
+                 --json-path), --all-delayed"
             ),
         };
         let executes = executes.unwrap_or(self.offset.is_some());
@@ -113,7 +114,7 @@ fn one_topic(topics: &[String]) -> anyhow::Result<Option<TopicArg>> {
     match topics {
         [] => Ok(None),
         [topic] => Ok(Some(scope::parse(topic).map_err(anyhow::Error::msg)?)),
-        _ => bail!("--sleepers, --wake and --cancel take only one --topic"),
+        _ => bail!("--delayed, --wake and --cancel take only one --topic"),
     }
 }
 

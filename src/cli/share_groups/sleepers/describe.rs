@@ -45,11 +45,11 @@ pub(super) fn sentence(
     match sleep {
         RecordSleep::Sleeps { record, now } => format!("{name} {}", sleeps(group, record, *now)),
         RecordSleep::DoesNotSleep => format!(
-            "{name} does not sleep in group '{group}': it waits only for its turn, a member holds \
+            "{name} is not delayed in group '{group}': it waits only for its turn, a member holds \
              it, or it is done."
         ),
         RecordSleep::NotReached { unread_offset } => format!(
-            "{name} does not sleep yet: group '{group}' has not come to the records from offset \
+            "{name} is not delayed yet: group '{group}' has not come to the records from offset \
              {unread_offset} on. If it has a delay, the group will keep to it."
         ),
         RecordSleep::BeyondEnd { end } => {
@@ -62,7 +62,7 @@ fn sleeps(group: &str, record: &SleepingRecord, now: TimestampMs) -> String {
     let due = record.place.due;
     let state = match due > now {
         true => {
-            format!("sleeps in group '{group}' until {}, in {}", moment(due), between(now, due))
+            format!("is delayed in group '{group}' until {}, in {}", moment(due), between(now, due))
         }
         false => format!("is due in group '{group}' since {}, and waits its turn", moment(due)),
     };
@@ -83,9 +83,8 @@ fn overview(group: &str, found: &SleeperOverview) -> String {
     if found.has_more && !found.next.is_empty() {
         let all = found.sums.due() + found.sums.sleeping();
         let listed = found.next.len();
-        notes.push(format!(
-            "These are the next {listed} of {all}. --max-sleepers lists up to 1000."
-        ));
+        notes
+            .push(format!("These are the next {listed} of {all}. --max-delayed lists up to 1000."));
     }
     notes.extend(found.partitions.iter().flat_map(notes_of));
     if !notes.is_empty() {
@@ -221,7 +220,7 @@ mod tests {
                 "DUE-AT IN TOPIC PARTITION OFFSET CAUSE DELIVERIES HOLDS-KEY",
                 "1970-01-01T00:01:00.000Z due jobs 0 7 delay 0 no",
                 "1970-01-01T00:01:12.000Z 12s jobs 0 7 back-off 2 yes",
-                "These are the next 2 of 21. --max-sleepers lists up to 1000.",
+                "These are the next 2 of 21. --max-delayed lists up to 1000.",
                 "jobs-0: The group has not come to the records from offset 90 on. Their delays are not counted yet.",
                 "jobs-0: A \u{fffd}[2J notice.",
                 "jobs-1: Its leader does not tell: broker 2 is not available.",
@@ -235,7 +234,7 @@ mod tests {
         for (sleep, says) in [
             (sleeps(record(72_000, 0)), "until 1970-01-01T00:01:12.000Z, in 12s. It has a delay."),
             (sleeps(record(1, 2)), "its turn. It has a back-off, because delivery 2 failed. The"),
-            (RecordSleep::DoesNotSleep, "Offset 7 of jobs-0 does not sleep in group 'g'"),
+            (RecordSleep::DoesNotSleep, "Offset 7 of jobs-0 is not delayed in group 'g'"),
             (RecordSleep::NotReached { unread_offset: Offset(5) }, "the records from offset 5 on"),
             (RecordSleep::BeyondEnd { end: Offset(3) }, "the next record gets offset 3."),
         ] {

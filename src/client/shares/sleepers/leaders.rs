@@ -73,7 +73,9 @@ impl Cluster {
             if !matches!(outcome, Err(ClientError::Closed { .. })) {
                 closings.store(0, Ordering::Relaxed);
             } else if closings.fetch_add(1, Ordering::Relaxed) >= MAX_CLOSINGS {
-                return Err(ClientFailure::Unsupported("sleepers: it closes the connection"));
+                return Err(ClientFailure::Unsupported(
+                    "delayed records: it closes the connection",
+                ));
             }
             let response = outcome?;
             check(&response).map(|()| response)

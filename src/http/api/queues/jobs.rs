@@ -66,7 +66,7 @@ impl RedriveView {
     pub(super) fn summary(&self) -> String {
         let RedriveView { state, reason, sent, skipped, .. } = self;
         let reason = reason.as_ref().map(|reason| format!(": {reason:?}")).unwrap_or_default();
-        format!("{state:?}{reason}, {sent} letters sent back, {skipped} skipped")
+        format!("{state:?}{reason}, {sent} dead letters redriven, {skipped} skipped")
     }
 }
 
@@ -209,7 +209,8 @@ impl Redrives {
     pub(super) fn add(&self, group: &str, job: &Arc<Job>) -> Result<(), ApiError> {
         let mut jobs = self.0.lock();
         if jobs.get(group).is_some_and(|it| it.is_running()) {
-            let message = format!("letters of '{group}' are being sent back: wait, or stop that");
+            let message =
+                format!("dead letters of '{group}' are being redriven: wait, or stop that");
             return Err(ApiError::new(StatusCode::CONFLICT, "REDRIVE_IN_PROGRESS", message));
         }
         if jobs.values().filter(|it| it.is_running()).count() >= MAX_RUNNING {

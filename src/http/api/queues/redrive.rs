@@ -104,13 +104,13 @@ impl NewRedrive {
                 (Extent::One(letter_id(&letter)?), LetterFilter::with_redriven(self.again))
             }
             _ if self.record.is_some() || self.again => {
-                return Err(ApiError::invalid("'record' and 'again' are for one letter"));
+                return Err(ApiError::invalid("'record' and 'again' are for one dead letter"));
             }
             (None, Some(filter), false) if filter.is_search() => (Extent::all(), filter),
             (None, None, true) => (Extent::all(), LetterFilter::default()),
             _ => {
                 return Err(ApiError::invalid(
-                    "say one of: a letter, a search without page and limit, all",
+                    "say one of: 'letter', a search without page and limit, all",
                 ));
             }
         };
@@ -237,7 +237,7 @@ pub(in crate::api) async fn stop(
     Named(id): Named<String>,
 ) -> Result<StatusCode, ApiError> {
     let Some(job) = node.redrives.find(&id) else {
-        let message = format!("this node sends no letters of '{id}' back");
+        let message = format!("this node runs no redrive of '{id}'");
         return Err(ApiError::kafka(ErrorCode::ResourceNotFound, message));
     };
     job.stop();

@@ -175,12 +175,12 @@ pub(in crate::api) async fn show(
             return Ok(Json(SleepOfRecord { now_ms: now.0, sleeper, reason: None }));
         }
         RecordSleep::DoesNotSleep => {
-            "It does not sleep: it has no delay and no back-off, a member holds it, or it is done."
+            "It is not delayed: it has no delay and no back-off, a member holds it, or it is done."
                 .to_owned()
         }
         RecordSleep::NotReached { unread_offset } => format!(
-            "The group has come only to offset {unread_offset}. If this record has a delay, it begins \
-             to sleep when the group comes to it."
+            "The group has come only to offset {unread_offset}. If this record has a delay, it counts \
+             as delayed once the group comes to it."
         ),
         RecordSleep::BeyondEnd { end } => {
             format!("There is no such record: the next one in {partition} gets the offset {end}.")

@@ -177,7 +177,7 @@ pub(in crate::api) async fn change(
     let altered = cluster.alter_sleepers(&id, &partitions, &change).await?;
     let records: i64 = altered.iter().map(|it| it.count).sum();
     if change.executes {
-        tracing::info!(group = ?id, action = ?change.action, records, "sleepers were changed");
+        tracing::info!(group = ?id, action = ?change.action, records, "delayed records were changed");
     }
     Ok(Json(ChangedSleepers {
         is_dry_run: !change.executes,

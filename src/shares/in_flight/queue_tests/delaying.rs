@@ -180,7 +180,7 @@ fn rejected_sleeper_is_kept_until_its_dead_letter_is_written() {
 fn acknowledgement_of_a_sleeper_that_is_not_held_changes_nothing() {
     let mut world = World::with(RULES, &[delayed(1), PLAIN, delayed(99_000)]);
     assert_eq!(world.fetch("a"), [1]);
-    assert_eq!(world.try_acknowledge("a", &[0, 1], Accept), REFUSED, "it sleeps");
+    assert_eq!(world.try_acknowledge("a", &[0, 1], Accept), REFUSED, "it is delayed");
     world.wait(1);
     assert_eq!(world.try_acknowledge("a", &[0, 1], Gap), REFUSED, "it is due");
     assert_eq!(world.fetch("b"), [0]);
