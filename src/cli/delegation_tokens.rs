@@ -132,10 +132,10 @@ fn hinted(outcome: Result<String, ClientFailure>) -> anyhow::Result<String> {
             "the brokers make no tokens until all nodes have the same delegation.token.secret.key"
         }
         Some(ErrorCode::DelegationTokenRequestNotAllowed) => {
-            "sign in as the user himself, not by a token, with --command-config FILE"
+            "authenticate as the user, not with a delegation token, with --command-config FILE"
         }
         Some(ErrorCode::DelegationTokenAuthorizationFailed) => {
-            "tokens for others need a rule: ottla acls --add --allow-principal User:… --operation \
+            "tokens for others need an ACL: ottla acls --add --allow-principal User:… --operation \
              CreateTokens --user-principal User:…"
         }
         _ => return Ok(outcome?),

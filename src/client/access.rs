@@ -50,7 +50,7 @@ impl Cluster {
             permission_type: acl.permission.code(),
         });
         let request = CreateAclsRequest { creations: creations.collect() };
-        self.call_any(&request, "the access rules", |response| {
+        self.call_any(&request, "the ACLs", |response| {
             let mut results = response.results.iter();
             results
                 .try_for_each(|it| ClientFailure::check(it.error_code, it.error_message.as_deref()))
@@ -71,7 +71,7 @@ impl Cluster {
             operation,
             permission_type: permission,
         };
-        self.call_any(&request, "the access rules", |response| {
+        self.call_any(&request, "the ACLs", |response| {
             ClientFailure::check(response.error_code, response.error_message.as_deref())?;
             let mut acls: Vec<Acl> = Vec::new();
             for resource in &response.resources {
@@ -109,7 +109,7 @@ impl Cluster {
             }
         });
         let request = DeleteAclsRequest { filters: filters.collect() };
-        self.call_any(&request, "the access rules", |response| {
+        self.call_any(&request, "the ACLs", |response| {
             let mut results = response.filter_results.iter();
             results
                 .try_for_each(|it| ClientFailure::check(it.error_code, it.error_message.as_deref()))

@@ -273,7 +273,7 @@ pub static KEYS: &[Key] = key_table! {
     "ottla.bootstrap.topics" ANY, None, ReadOnly,
         "Topics that are created at each start unless they exist, as name:partitions:replicas or name:partitions:replicas:compact, separated by commas.";
     "ottla.http.allow.anonymous" Boolean, Some("false"), ReadOnly,
-        "Whether ottla.http.listeners may name addresses that other machines reach, although nobody has to sign in.";
+        "Whether ottla.http.listeners may name addresses that other machines reach, although no authentication is required.";
     "ottla.http.host.names" ANY, Some(""), ReadOnly,
         "What else the node is called over HTTP, by a reverse proxy for example: names of hosts, separated by commas. Requests for other names are refused.";
     "ottla.http.listeners" ANY, Some("http://127.0.0.1:8080,http://127.0.0.1:8081"), ReadOnly,
@@ -293,7 +293,7 @@ pub static KEYS: &[Key] = key_table! {
     "ottla.remote.cache.dir" ANY, None, ReadOnly,
         "The directory in which that cache has its folder; the default is the first of log.dirs.";
     "ottla.remote.storage.s3.ca.file" ANY, None, ReadOnly,
-        "A PEM file with the authorities that are trusted for the S3 server. If not set: AWS_CA_BUNDLE, or else the machine's.";
+        "A PEM file with the CA certificates that are trusted for the S3 server. If not set: AWS_CA_BUNDLE, or else the system CA certificates.";
     "ottla.remote.storage.s3.credentials.file" ANY, None, ReadOnly,
         "A file with the keys for S3, in the format of AWS's credentials file; it is read again while the broker runs. If not set: AWS's environment variables, or else the machine's role.";
     "ottla.remote.storage.s3.endpoint" ANY, None, ReadOnly,

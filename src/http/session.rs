@@ -84,7 +84,7 @@ async fn sign_in(
     Body(proof): Body<SignIn>,
 ) -> Result<Response, ApiError> {
     let Some(authenticator) = &node.authenticator else {
-        let message = "nobody needs to sign in here: the brokers have no authorizer.class.name";
+        let message = "nobody needs to log in here: the brokers have no authorizer.class.name";
         return Err(ApiError::invalid(message));
     };
     let shown = match proof {

@@ -258,12 +258,12 @@ impl Export {
             let needed = first_level_with(acl);
             if acl.permission == Permission::Deny && self.level < needed {
                 return Err(KraftError::Unwritable(format!(
-                    "without this rule more would be allowed, and Kafka has it only from \
-                     {METADATA_VERSION} {} on: {acl}. Choose that level, or remove the rule",
+                    "without this ACL more would be allowed, and Kafka has it only from \
+                     {METADATA_VERSION} {} on: {acl}. Choose that level, or remove the ACL",
                     level_name(needed)
                 )));
             }
-            if self.has(needed, "such access rule", acl) {
+            if self.has(needed, "such ACL", acl) {
                 self.add(KafkaRecord::AccessControlEntry(AccessControlEntryRecord {
                     // The same on every node, and none that Kafka reserves or draws.
                     id: Uuid::from_u64_pair(1, number),

@@ -137,7 +137,7 @@ impl State {
                 self.next_producer_id = self.next_producer_id.max(ProducerId(it.next_producer_id));
             }
             KafkaRecord::AccessControlEntry(it) => {
-                let acl = acl(&it).ok_or("is an access rule of an unknown kind")?;
+                let acl = acl(&it).ok_or("is an ACL of an unknown kind")?;
                 self.acls.insert(it.id, acl);
             }
             KafkaRecord::RemoveAccessControlEntry(it) => drop(self.acls.remove(&it.id)),

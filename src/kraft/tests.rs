@@ -326,7 +326,7 @@ fn what_cannot_be_taken_over_is_refused_with_its_mend() {
         (change(|it| it.partition_id = 4), "changes t-4, which does not exist"),
         (change(|it| it.replicas = Some(vec![])), "partition 0 has no replicas"),
         (KafkaRecord::EndTransaction(Default::default()), "none is open"),
-        (KafkaRecord::AccessControlEntry(Default::default()), "access rule of an unknown kind"),
+        (KafkaRecord::AccessControlEntry(Default::default()), "ACL of an unknown kind"),
     ] {
         let error = replayed(&[record]).unwrap_err().to_string();
         assert!(error.contains(expected), "{expected}: {error}");

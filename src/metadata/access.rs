@@ -125,7 +125,7 @@ impl Access {
     #[must_use]
     pub fn summary(&self) -> Option<String> {
         let counts = [
-            (self.acls.len(), "access rule"),
+            (self.acls.len(), "ACL"),
             (self.credentials.len(), "user's password"),
             (self.quotas.len(), "quota"),
             (self.tokens.len(), "delegation token"),

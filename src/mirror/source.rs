@@ -139,7 +139,7 @@ fn security(connection: &SourceConnection) -> Result<ClientSecurity, SettingErro
         }
         Some(SignIn::Issuer(request)) if request.assertion().is_some() => {
             return Err(SettingError::new(
-                "a mirror cannot sign in with sasl.oauthbearer.assertion.*, whose files are read \
+                "a mirror cannot authenticate with sasl.oauthbearer.assertion.*, whose files are read \
                  for each token: use a client id and secret, or another mechanism",
             ));
         }
@@ -291,7 +291,11 @@ mod tests {
             ("old:1", properties(&["security.protocol=TLS"]), "'TLS' is none of"),
             ("old:1", with_trust_store(&missing), "cannot read "),
             ("old:1", with_trust_store(&junk), "junk: "),
-            ("old:1", properties(&[&OAUTH[..], &assertion].concat()), "a mirror cannot sign in"),
+            (
+                "old:1",
+                properties(&[&OAUTH[..], &assertion].concat()),
+                "a mirror cannot authenticate",
+            ),
         ] {
             let error = gather(servers, &properties).unwrap_err().to_string();
             assert!(error.contains(said), "{error}");

@@ -79,7 +79,7 @@ pub enum Ended {
     #[error("{0}")]
     NotAdmitted(String),
     /// The client should have signed in again.
-    #[error("its session is over: it had to sign in again (connections.max.reauth.ms)")]
+    #[error("its session is over: it had to re-authenticate (connections.max.reauth.ms)")]
     SessionOver,
     /// It has to make room for others.
     #[error("{0}")]

@@ -360,7 +360,7 @@ impl Acceptor {
             reason = slot.evicted() => Err(Ended::Evicted(reason)),
             admitted = tokio::time::timeout(ENTERING_TIME, admitted) => match admitted {
                 Ok(admitted) => Ok(admitted?),
-                Err(_) => Err(Ended::NotAdmitted(format!("it has not signed in within {ENTERING_TIME:?}"))),
+                Err(_) => Err(Ended::NotAdmitted(format!("it has not authenticated within {ENTERING_TIME:?}"))),
             },
         }
     }

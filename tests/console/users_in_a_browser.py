@@ -28,7 +28,7 @@ def secure() -> None:
 
 
 def signs_in(one, user: str, password: str) -> None:
-    one.sees("dialog h2", "Sign in")
+    one.sees("dialog h2", "Log in")
     one.page.get_by_label("User").fill(user)
     one.page.get_by_label("Password or token").fill(password)
     one.page.keyboard.press("Enter")
@@ -45,15 +45,15 @@ def main() -> None:
         one.page.screenshot(path=os.environ.get("PICTURE", "/dev/null"), type="png")
         signs_in(one, "root", "root-secret")
         one.sees("main", "Create a topic", "what a super user may do")
-        one.sees("#leave", "Sign out root")
+        one.sees("#leave", "Log out root")
         assert "root" not in one.page.evaluate("document.cookie"), "scripts see the session"
         one.open("timeline")
         one.sees("h1", "Timeline", "the session holds for other pages")
         one.page.locator("#leave").click()
-        one.sees("dialog h2", "Sign in", "whoever has left is asked again")
+        one.sees("dialog h2", "Log in", "whoever has left is asked again")
         # Who may see nothing is told so.
         signs_in(one, "ada", "ada-secret")
-        one.sees("#leave", "Sign out ada")
+        one.sees("#leave", "Log out ada")
         one.sees("main", "right Describe on the Cluster")
         # The browser notes each refusal, as it should.
         one.troubles = [trouble for trouble in one.troubles if "401" not in trouble and "403" not in trouble]

@@ -46,7 +46,7 @@ def secured_node(here: Machines) -> None:
     here.await_health(1)
     make_users(here, "admin", "ada", "bob")
     here.tool_options = " --command-config admin.properties"
-    here.run(PAGE.line("ottla health --security"), "Nothing stands open")
+    here.run(PAGE.line("ottla health --security"), "No security problems found")
     here.run("ottla topics --create --topic orders")
 
 
@@ -148,7 +148,7 @@ def securing_a_running_cluster(here: Machines) -> None:
     here.run(produce("ada"))
     here.run(consume("bob"), "by-bob")
     here.run(produce("bob", "other"), REFUSED, code=1)
-    here.run(PAGE.line("ottla health --security"), "Nothing stands open")
+    here.run(PAGE.line("ottla health --security"), "No security problems found")
 
 
 def rotating_the_inter_broker_password(here: Machines) -> None:

@@ -8,7 +8,7 @@ use ottla_client::ClusterOptions;
 use ottla_client::options::Endpoints;
 use ottla_security::acl::{Operation, PatternFilter};
 
-/// List, explain and change who may do what
+/// List, add, remove and explain ACLs
 #[derive(Debug, Clone, Args)]
 pub struct AclsArgs {
     #[command(flatten)]
@@ -19,16 +19,16 @@ pub struct AclsArgs {
     #[command(flatten)]
     pub(super) config_file: CommandConfigArgs,
 
-    /// Show rules: all, or those of the resources and principals that are named
+    /// Show ACLs: all, or those of the resources and principals that are named
     #[arg(long)]
     list: bool,
-    /// Add rules
+    /// Add ACLs
     #[arg(long)]
     add: bool,
-    /// Remove rules
+    /// Remove ACLs
     #[arg(long)]
     remove: bool,
-    /// Say whether a principal may do something, and which rule decides; exit with 1 if not
+    /// Say whether a principal may do something, and which ACL decides; exit with 1 if not
     #[arg(long)]
     explain: bool,
 
@@ -51,14 +51,14 @@ pub struct AclsArgs {
     #[arg(long, value_name = "PRINCIPAL")]
     pub(super) user_principal: Vec<String>,
     /// How names are compared: literal, prefixed; to list and to remove also any, or match for all
-    /// rules that apply to the name
+    /// ACLs that apply to the name
     #[arg(long, value_name = "TYPE", value_parser = pattern_type)]
     pub(super) resource_pattern_type: Option<PatternFilter>,
 
     /// Who is allowed it: User:ada; User:* stands for everybody
     #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
     pub(super) allow_principal: Vec<String>,
-    /// Who is denied it, whatever other rules allow
+    /// Who is denied it, whatever other ACLs allow
     #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
     pub(super) deny_principal: Vec<String>,
     /// The address from which it is allowed, or a range such as 10.0.0.0/8 (default: any)
@@ -80,7 +80,7 @@ pub struct AclsArgs {
     #[arg(long)]
     pub(super) idempotent: bool,
 
-    /// Whose rules to list, or about whom to explain: User:ada
+    /// Whose ACLs to list, or about whom to explain: User:ada
     #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
     pub(super) principal: Vec<String>,
     /// With --explain: the address of the client
@@ -175,8 +175,8 @@ impl AclsArgs {
             }
             // Kafka's tool removes all rules of the resource here, whatever these flags say.
             Action::Remove if !names_somebody && narrows => {
-                "to remove some of the rules, name their --allow-principal or --deny-principal; \
-                 without operations, roles and hosts, all rules of the resource go"
+                "to remove some of the ACLs, name their --allow-principal or --deny-principal; \
+                 without operations, roles and hosts, all ACLs of the resource go"
             }
             _ if !self.allow_host.is_empty() && self.allow_principal.is_empty() => {
                 "--allow-host goes with --allow-principal"
@@ -287,9 +287,9 @@ pub(super) mod tests {
                 "--add --allow-principal User:a --consumer --topic t --group g --cluster",
                 "no --cluster",
             ),
-            ("--remove --topic t --operation Read", "all rules of the resource go"),
-            ("--remove --topic t --producer", "all rules of the resource go"),
-            ("--remove --topic t --allow-host 1.1.1.1", "all rules of the resource go"),
+            ("--remove --topic t --operation Read", "all ACLs of the resource go"),
+            ("--remove --topic t --producer", "all ACLs of the resource go"),
+            ("--remove --topic t --allow-host 1.1.1.1", "all ACLs of the resource go"),
             ("--explain --topic t", "--explain needs --principal"),
             (
                 "--explain --principal User:a --topic t --resource-pattern-type prefixed",

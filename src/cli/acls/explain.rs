@@ -96,12 +96,12 @@ impl<'a> Explainer<'a> {
         let mut why = match ruling {
             Ruling::Allowed(rule) => format!("{}.", printable(&rule.to_string())),
             Ruling::Denied(rule) => format!(
-                "{}, whatever other rules allow. To remove that rule:\n  {}",
+                "{}, whatever other ACLs allow. To remove that ACL:\n  {}",
                 printable(&rule.to_string()),
                 self.command("--remove", rule)
             ),
             Ruling::NoRules if is_allowed => {
-                "there is no rule for it, and allow.everyone.if.no.acl.found is true.".to_owned()
+                "there is no ACL for it, and allow.everyone.if.no.acl.found is true.".to_owned()
             }
             Ruling::NoRules | Ruling::NotAllowed => {
                 let unless = match facts.allows_without_rules {
@@ -109,7 +109,7 @@ impl<'a> Explainer<'a> {
                     false => "",
                 };
                 let command = self.command("--add", &question.missing_rule());
-                format!("no rule allows it{unless}. To add one:\n  {command}")
+                format!("no ACL allows it{unless}. To add one:\n  {command}")
             }
         };
         if let Some(host) = self.exception(question, is_allowed) {
@@ -244,7 +244,7 @@ mod tests {
                 false,
                 format!(
                     "{may_not}Everybody is denied every operation on the topic \"orders\" from \
-                     10.0.0.7, whatever other rules allow. To remove that rule:\n  \
+                     10.0.0.7, whatever other ACLs allow. To remove that ACL:\n  \
                      ottla acls --remove --deny-principal 'User:*' --deny-host 10.0.0.7 --operation \
                      All --topic orders --bootstrap-server a:1"
                 ),
@@ -253,7 +253,7 @@ mod tests {
                 &own,
                 "--principal User:ada --operation Read --group it's",
                 false,
-                "User:ada may not Read the group \"it's\": no rule allows it. To add one:\n  \
+                "User:ada may not Read the group \"it's\": no ACL allows it. To add one:\n  \
                  ottla acls --add --allow-principal User:ada --operation Read --group 'it'\\''s' \
                  --bootstrap-server a:1"
                     .to_owned(),
@@ -268,7 +268,7 @@ mod tests {
                 &open,
                 "--principal User:ada --operation Read --topic new",
                 true,
-                "User:ada may Read the topic \"new\": there is no rule for it, and \
+                "User:ada may Read the topic \"new\": there is no ACL for it, and \
                  allow.everyone.if.no.acl.found is true."
                     .to_owned(),
             ),
@@ -276,7 +276,7 @@ mod tests {
                 &open,
                 "--principal User:eve --operation Read --topic orders --host 10.0.0.9",
                 false,
-                "User:eve may not Read the topic \"orders\": no rule allows it, and \
+                "User:eve may not Read the topic \"orders\": no ACL allows it, and \
                  allow.everyone.if.no.acl.found counts only where there are none. To add one:\n  \
                  ottla acls --add --allow-principal User:eve --operation Read --topic orders \
                  --bootstrap-server a:1"

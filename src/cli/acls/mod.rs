@@ -67,11 +67,9 @@ async fn act(args: &AclsArgs) -> anyhow::Result<ExitCode> {
 /// Says what to do where brokers keep no rules, or do not tell them.
 fn hinted<T>(outcome: Result<T, ClientFailure>) -> anyhow::Result<T> {
     let hint = match outcome.as_ref().err().and_then(ClientFailure::code) {
-        Some(ErrorCode::SecurityDisabled) => {
-            "there are no rules until authorizer.class.name is set"
-        }
+        Some(ErrorCode::SecurityDisabled) => "there are no ACLs until authorizer.class.name is set",
         Some(ErrorCode::ClusterAuthorizationFailed) => {
-            "sign in as somebody who may see and change rules, with --command-config FILE"
+            "authenticate as a user who may describe and alter ACLs, with --command-config FILE"
         }
         _ => return Ok(outcome?),
     };
@@ -113,7 +111,7 @@ async fn add(cluster: &Cluster, acls: Vec<Acl>) -> anyhow::Result<ExitCode> {
     let hosts: BTreeSet<&str> = new.iter().map(|acl| acl.host.as_str()).collect();
     for host in hosts.into_iter().filter(|host| rules::is_nowhere(host)) {
         let host = printable(host);
-        eprintln!("WARN a rule for '{host}' never applies: write an IP address, or * for any");
+        eprintln!("WARN an ACL for '{host}' never applies: write an IP address, or * for any");
     }
     if !new.is_empty() {
         text::adding(&mut out, &new)?;
@@ -145,7 +143,7 @@ async fn remove(
         let present = find(cluster, &[target.filter()]).await?;
         if !present.iter().any(|acl| filters.iter().any(|filter| filter.matches(acl))) {
             let pattern = text::pattern(target);
-            eprintln!("No such rule for {pattern}; 'ottla acls --list' shows those that there are");
+            eprintln!("No such ACL for {pattern}; 'ottla acls --list' shows those that there are");
             continue;
         }
         hinted(cluster.delete_acls(&filters).await)?;

@@ -32,7 +32,7 @@ pub(super) async fn run(nodes: &NodesArgs) -> anyhow::Result<ExitCode> {
     if is_open {
         return Ok(ExitCode::FAILURE);
     }
-    writeln!(out, "Nothing stands open.")?;
+    writeln!(out, "No security problems found.")?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -66,12 +66,12 @@ fn findings(configs: &Configs) -> Vec<String> {
         found.push("everybody may do everything: set authorizer.class.name".to_owned());
     } else if is_true("allow.everyone.if.no.acl.found") {
         found.push(
-            "everybody may use what no rule is about: see allow.everyone.if.no.acl.found"
+            "everybody may use resources that have no ACL: see allow.everyone.if.no.acl.found"
                 .to_owned(),
         );
     }
     if value("super.users").split(';').any(|user| user.trim() == ANONYMOUS) {
-        let message = "clients that have not signed in may do everything: see super.users";
+        let message = "unauthenticated clients may do everything: see super.users";
         found.push(message.to_owned());
     }
     if is_true("ottla.http.allow.anonymous") {
@@ -121,8 +121,8 @@ mod tests {
         let said = [
             "whoever reaches PLAINTEXT at :9092",
             "what passes B at :9093",
-            "everybody may use what no rule is about",
-            "clients that have not signed in may do everything",
+            "everybody may use resources that have no ACL",
+            "unauthenticated clients may do everything",
             "the console at 0.0.0.0:8080",
         ];
         assert_eq!(open.len(), said.len(), "{open:#?}");

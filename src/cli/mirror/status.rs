@@ -292,7 +292,7 @@ mod tests {
     #[test]
     fn status_shows_topics_groups_and_what_is_not_taken_along() {
         let mut status = mirroring(&[(10, 25), (7, 9)]);
-        status.sources[0].not_taken_along.push("3 access rules".to_owned());
+        status.sources[0].not_taken_along.push("3 ACLs".to_owned());
         status.sources[0].groups.push(GroupStatus {
             group_id: "bill\x1bing".to_owned(),
             state: GroupState::Behind,
@@ -307,7 +307,7 @@ mod tests {
              orders          mirroring  2          17             1.5\n\n\
              GROUP           OFFSETS    PARTITIONS ACTIVE-AT-SOURCE\n\
              bill\u{fffd}ing        behind     2          yes\n\n\
-             Not taken along:\n  - 3 access rules\n"
+             Not taken along:\n  - 3 ACLs\n"
         );
     }
 

@@ -56,7 +56,7 @@ fn sign_in(
 ) -> Result<SignIn, SettingFault> {
     let name = settings(mechanism_key).filter(|name| !name.trim().is_empty()).ok_or_else(|| {
         let message = format!(
-            "{mechanism_key} is not set, so nodes do not know how to sign in at each other; name one of \
+            "{mechanism_key} is not set, so nodes do not know how to authenticate to each other; name one of \
              sasl.enabled.mechanisms"
         );
         SettingFault::new(mechanism_key, message)
@@ -72,7 +72,7 @@ fn sign_in(
         }
         None => in_file(mechanism).and_then(with_user).map_err(|why| {
             let message = format!(
-                "nodes sign in at each other by {name}, and its {JAAS} is not set: it needs their \
+                "nodes authenticate to each other by {name}, and its {JAAS} is not set: it needs their \
                  username and password ({why})"
             );
             SettingFault::new(JAAS, message)

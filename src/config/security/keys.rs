@@ -17,11 +17,11 @@ pub const UNSECURED: &str = "org.apache.kafka.common.security.oauthbearer.intern
 /// The keys, sorted by name.
 pub static KEYS: &[Key] = key_table! {
     "allow.everyone.if.no.acl.found" Boolean, Some("false"), ReadOnly,
-        "Whether everybody may use what no access rule is about.";
+        "Whether everybody may use resources that have no ACL.";
     "authorizer.class.name" Text(&["", STANDARD_AUTHORIZER]), Some(""), ReadOnly,
-        "Kafka's StandardAuthorizer, if access rules are to be kept; without it everybody may do everything.";
+        "Kafka's StandardAuthorizer, to enforce ACLs; without it everybody may do everything.";
     "connections.max.reauth.ms" Long(0, MAX_LONG), Some("0"), ReadOnly,
-        "How long after its sign-in a client has to sign in again; 0: never.";
+        "How long after its authentication a client has to re-authenticate; 0: never.";
     "delegation.token.expiry.time.ms" Long(1, MAX_LONG), Some("86400000"), ReadOnly,
         "How long a delegation token lasts unless it is renewed.";
     "delegation.token.master.key" Secret, None, ReadOnly,
@@ -31,13 +31,13 @@ pub static KEYS: &[Key] = key_table! {
     "delegation.token.secret.key" Secret, None, ReadOnly,
         "The secret, the same on all nodes, from which the passwords of delegation tokens are made; without it there are none.";
     "sasl.enabled.mechanisms" List(&[]), None, ReadOnly,
-        "The mechanisms by which clients sign in: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER.";
+        "The mechanisms by which clients authenticate: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER.";
     "sasl.jaas.config" Secret, None, ReadOnly,
         "The login module of one listener and mechanism, as in listener.name.sasl_ssl.plain.sasl.jaas.config.";
     "sasl.mechanism.controller.protocol" ANY, None, ReadOnly,
-        "The mechanism by which nodes sign in at controllers.";
+        "The mechanism by which nodes authenticate to controllers.";
     "sasl.mechanism.inter.broker.protocol" ANY, None, ReadOnly,
-        "The mechanism by which brokers sign in at each other.";
+        "The mechanism by which brokers authenticate to each other.";
     "sasl.oauthbearer.allow.unverified.audience" Boolean, Some("false"), ReadOnly,
         "Whether tokens for any audience are taken.";
     "sasl.oauthbearer.allow.unverified.issuer" Boolean, Some("false"), ReadOnly,
@@ -57,7 +57,7 @@ pub static KEYS: &[Key] = key_table! {
     "sasl.oauthbearer.sub.claim.name" ANY, Some("sub"), ReadOnly,
         "The claim of a token that has the user's name.";
     "sasl.oauthbearer.token.endpoint.url" ANY, None, ReadOnly,
-        "The file with the token by which this node signs in, as file:///run/token.";
+        "The file with the token by which this node authenticates, as file:///run/token.";
     "sasl.server.callback.handler.class" Text(&["", VALIDATOR, UNSECURED]), Some(""), ReadOnly,
         "Kafka's handler of bearer tokens; the unsecured one takes tokens that anybody can make.";
     "ssl.cipher.suites" List(&[]), Some(""), ReadOnly,
@@ -83,9 +83,9 @@ pub static KEYS: &[Key] = key_table! {
     "ssl.principal.mapping.rules" ANY, Some("DEFAULT"), ReadOnly,
         "How the subject of a client's certificate becomes the name of a user.";
     "ssl.truststore.certificates" Secret, None, ReadOnly,
-        "The certificates of trusted authorities, as PEM.";
+        "The trusted CA certificates, as PEM.";
     "ssl.truststore.location" ANY, None, ReadOnly,
-        "The file with the certificates of trusted authorities.";
+        "The file with the trusted CA certificates.";
     "ssl.truststore.password" Secret, None, ReadOnly,
         "The password of the trust store.";
     "ssl.truststore.type" Name(&["JKS", "PKCS12", "PEM"]), Some("JKS"), ReadOnly,

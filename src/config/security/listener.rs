@@ -101,7 +101,7 @@ impl SaslConfig {
         let names = settings(MECHANISMS).filter(|names| !names.trim().is_empty());
         let names = names.ok_or_else(|| {
             let message = format!(
-                "{MECHANISMS} is not set; name the ways to sign in, such as SCRAM-SHA-512 (Kafka's \
+                "{MECHANISMS} is not set; name the SASL mechanisms, such as SCRAM-SHA-512 (Kafka's \
                  default, GSSAPI, is not supported)"
             );
             SettingFault::new(MECHANISMS, message)

@@ -14,7 +14,7 @@ pub(super) fn alter(situation: &Situation<'_>, change: AlterAccess) -> Decision 
     let mut draft = Draft::default();
     if situation.image.metadata_level() < ACCESS_IS_STORED {
         let message = format!(
-            "{METADATA_VERSION} is {}, and access rules, credentials and quotas need {}: upgrade all \
+            "{METADATA_VERSION} is {}, and ACLs, credentials and quotas need {}: upgrade all \
              nodes, then run ottla features upgrade",
             level_name(METADATA_VERSION, situation.image.metadata_level()),
             level_name(METADATA_VERSION, ACCESS_IS_STORED),

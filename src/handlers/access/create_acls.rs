@@ -71,7 +71,7 @@ impl CreateAcls {
 
 fn read(creation: &AclCreation) -> Result<Acl, ControllerRefusal> {
     let invalid = |message: String| ControllerRefusal::new(ErrorCode::InvalidRequest, message);
-    let unknown = |what: &str, code: i8| invalid(format!("A rule has the unknown {what} {code}"));
+    let unknown = |what: &str, code: i8| invalid(format!("An ACL has the unknown {what} {code}"));
     let acl = Acl {
         resource_type: ResourceType::from_code(creation.resource_type)
             .ok_or_else(|| unknown("resource type", creation.resource_type))?,

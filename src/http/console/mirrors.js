@@ -121,7 +121,7 @@ function groupTable(signal) {
 function stop(source, done) {
   ask({
     title: 'Stop this mirror?', action: 'Stop', danger: true,
-    fields: [h('p', null, `This cluster forgets ${source.bootstrap_servers} and how to sign in there. Offsets of groups are no longer `
+    fields: [h('p', null, `This cluster forgets ${source.bootstrap_servers} and its credentials. Offsets of groups are no longer `
       + 'copied, and the records can no longer be verified. The topics stay, on both sides.')],
     submit: async () => {
       await remove(['mirrors', 'sources', source.cluster_id]);

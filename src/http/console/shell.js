@@ -83,7 +83,7 @@ const tell = soon(() => {
 
 function user() {
   byId('leave').hidden = !me.user;
-  byId('leave').textContent = `Sign out ${me.user}`;
+  byId('leave').textContent = `Log out ${me.user}`;
 }
 
 /** Puts everything in motion that outlives a page. `known` resolves once the node knows who this is. */

@@ -12,9 +12,9 @@ async function until() {
     const user = h('input', { name: 'username', autocomplete: 'username', spellcheck: 'false', autofocus: true });
     const secret = h('input', { type: 'password', name: 'password', autocomplete: 'current-password' });
     await ask({
-      title: 'Sign in', action: 'Sign in', firm: true,
+      title: 'Log in', action: 'Log in', firm: true,
       fields: [
-        field('User', user, 'Leave this empty to sign in with a bearer token.'),
+        field('User', user, 'Leave this empty to log in with a bearer token.'),
         field('Password or token', secret),
       ],
       submit: async () => know(await post(['session'], user.value

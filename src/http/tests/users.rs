@@ -85,7 +85,7 @@ async fn http_requests_are_authorized_by_acls() {
     for (user, request, body, status, says) in [
         (&nobody, "GET /healthz", "", 200, "ok"),
         (&nobody, "GET /", "", 200, "Ottla"),
-        (&nobody, "GET /metrics", "", 401, "sign in"),
+        (&nobody, "GET /metrics", "", 401, "authenticate with"),
         (&nobody, "GET /api/v1/topics", "", 401, "NOT_SIGNED_IN"),
         (&nobody, "GET /subjects", "", 401, "\"error_code\":401"),
         (&garbage, "GET /api/v1/topics", "", 401, "NOT_SIGNED_IN"),

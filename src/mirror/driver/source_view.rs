@@ -93,7 +93,7 @@ pub(super) async fn within<T>(
         Ok(Ok(answer)) => Ok(answer),
         Ok(Err(failure @ ClientFailure::Unreachable { .. })) => Err(explain(&failure)),
         Ok(Err(ClientFailure::Connection(error @ ClientError::NotAdmitted { .. }))) => {
-            Err(format!("signing in at the source fails: {error}"))
+            Err(format!("authentication at the source fails: {error}"))
         }
         Ok(Err(failure)) => Err(format!("the source does not tell {what}: {}", explain(&failure))),
         Err(_) => Err(format!("the source has not told {what} within {} s", PATIENCE.as_secs())),

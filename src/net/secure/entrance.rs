@@ -63,7 +63,7 @@ pub enum EntranceRefusal {
     Unmapped(String),
     #[error("{0}")]
     Refused(String),
-    #[error("it has not signed in: its first request was {0}, so check its security.protocol")]
+    #[error("it has not authenticated: its first request was {0}, so check its security.protocol")]
     TooSoon(String),
     #[error("{0}")]
     Frame(#[from] FrameError),
@@ -88,9 +88,7 @@ fn explain(error: &io::Error) -> String {
         Some(rustls::Error::AlertReceived(alert)) => {
             let question = match alert {
                 AlertDescription::CertificateExpired => "has this node's certificate expired?",
-                AlertDescription::UnknownCA => {
-                    "does it trust the authority of this node's certificate?"
-                }
+                AlertDescription::UnknownCA => "does it trust the CA of this node's certificate?",
                 _ => {
                     "is this node's certificate valid, trusted by it, and for the host to which it \
                      connects?"

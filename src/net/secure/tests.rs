@@ -218,7 +218,9 @@ async fn tls_certificates_authenticate_server_and_client() {
             "a foreign authority",
             vec![foreign.issue("localhost", plain)],
             vec![ssl.clone(), trusting(&ours)],
-            Err("its certificate is not trusted: add its authority to ssl.truststore.location"),
+            Err(
+                "its certificate is not trusted: add its CA certificate to ssl.truststore.location",
+            ),
         ),
         (
             "another host",
@@ -346,10 +348,13 @@ fn tls_handshake_errors_say_what_to_fix() {
     for (cause, part) in [
         (Error::InvalidMessage(InvalidMessage::InvalidContentType), "check its security.protocol"),
         (Error::NoCertificatesPresented, "it shows no certificate"),
-        (CertificateError::UnknownIssuer.into(), "add its authority to ssl.truststore.location"),
+        (
+            CertificateError::UnknownIssuer.into(),
+            "add its CA certificate to ssl.truststore.location",
+        ),
         (CertificateError::Expired.into(), "its certificate has expired"),
         (Error::AlertReceived(Alert::CertificateExpired), "has this node's certificate expired?"),
-        (Error::AlertReceived(Alert::UnknownCA), "does it trust the authority"),
+        (Error::AlertReceived(Alert::UnknownCA), "does it trust the CA"),
         (Error::AlertReceived(Alert::BadCertificate), "for the host to which it connects?"),
     ] {
         let refusal = EntranceRefusal::Tls(io::Error::new(io::ErrorKind::InvalidData, cause));

@@ -63,7 +63,7 @@ pub fn fault(why: &CertificateError) -> String {
         }
         // With the name of a trusted authority, and another key.
         Fault::UnknownIssuer | Fault::BadSignature => {
-            "its certificate is not trusted: add its authority to ssl.truststore.location"
+            "its certificate is not trusted: add its CA certificate to ssl.truststore.location"
                 .to_owned()
         }
         Fault::UnsupportedSignatureAlgorithmContext { .. } => {

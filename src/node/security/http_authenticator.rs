@@ -103,7 +103,7 @@ impl HttpAuthenticator {
             let (user, session) = found.unzip();
             let user = user.or_else(|| certified.map(str::to_owned));
             let user =
-                user.ok_or("sign in with a user's name and password, or with a bearer token")?;
+                user.ok_or("authenticate with a user's name and password, or with a bearer token")?;
             return Ok(self.rights(self.login(&user), session, address));
         };
         let digest = self.digest(shown);
@@ -149,7 +149,7 @@ impl HttpAuthenticator {
             sessions.retain(|_, session| session.ends_at > now);
         }
         if sessions.len() >= MAX_REMEMBERED {
-            return Err("too many people have signed in; end another session first");
+            return Err("too many users are logged in; end another session first");
         }
         let digest = self.digest(&id);
         sessions.insert(digest, session);

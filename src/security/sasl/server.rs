@@ -75,7 +75,7 @@ impl Exchange {
                 Err(reason) => Err(self.refuse(reason)),
             },
             State::Refused(refusal) => Err(refusal),
-            State::Over => Err(self.refuse("the sign-in is over already".to_owned())),
+            State::Over => Err(self.refuse("the authentication is complete already".to_owned())),
         }
     }
 

@@ -40,7 +40,7 @@
 {{- fail (printf "the client listener asks who is there, but anybody could go around it by listeners.%s: give that a protocol with SASL" $kind) -}}
 {{- end -}}
 {{- if and $cluster.isClosed (not .hasSasl) (has $kind (list "controller" "interbroker")) (not $values.acl.superUsers) -}}
-{{- fail "nodes sign in with their certificate, and access rules must know them: name its subject in acl.superUsers, as User:CN=ottla" -}}
+{{- fail "nodes authenticate with their certificate, and ACLs must know them: name its subject in acl.superUsers, as User:CN=ottla" -}}
 {{- end -}}
 {{- end -}}
 {{- if and (not $cluster.isClosed) (or $values.acl.superUsers (not $values.acl.allowEveryoneIfNoAclFound)) -}}
@@ -50,7 +50,7 @@
 {{- if and $cluster.hasTls $values.tls.existingSecret -}}
 {{- with (lookup "v1" "Secret" .Release.Namespace $values.tls.existingSecret).data -}}
 {{- if ne (len (pick . "tls.key" "tls.crt" "ca.crt")) 3 -}}
-{{- fail (printf "the secret %s must have tls.key, tls.crt and ca.crt, the authority by which nodes know each other" $values.tls.existingSecret) -}}
+{{- fail (printf "the secret %s must have tls.key, tls.crt and ca.crt, the CA certificate by which nodes know each other" $values.tls.existingSecret) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -103,7 +103,7 @@
 {{- with lookup "apps/v1" "StatefulSet" $.Release.Namespace .name -}}
 {{- $ready := int .status.readyReplicas -}}
 {{- if and (gt $ready 0) (lt $ready (int .spec.replicas)) (not $values.upgradeWhileDegraded) (not $values.trial) -}}
-{{- fail (printf "only %d of the %d pods of %s are ready, and an upgrade may stop another one. Wait for them, or set upgradeWhileDegraded=true if this upgrade mends them" $ready (int .spec.replicas) .metadata.name) -}}
+{{- fail (printf "only %d of the %d pods of %s are ready, and an upgrade may stop another one. Wait for them, or set upgradeWhileDegraded=true if this upgrade repairs them" $ready (int .spec.replicas) .metadata.name) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -14,7 +14,7 @@ data:
   {{- range $key, $given := dict "inter-broker-password" $sasl.interbroker.password "controller-password" $sasl.controller.password "prometheus-password" "" }}
   {{- $old := get $stored $key | b64dec }}
   {{- if and $old $given (ne $old $given) }}
-  {{- fail (printf "%s differs from that in the secret %s, and must stay as it is: restarted nodes could not sign in at the others" $key $name) }}
+  {{- fail (printf "%s differs from that in the secret %s, and must stay as it is: restarted nodes could not authenticate to the others" $key $name) }}
   {{- end }}
   {{- $_ := set $made $key (coalesce $given $old (randAlphaNum 32)) }}
   {{ $key }}: {{ get $made $key | b64enc | quote }}

@@ -36,7 +36,7 @@ pub(super) fn start(
     if !record.encode().is_ok_and(|bytes| bytes.len() <= MAX_MIRROR_BYTES) {
         return Err(invalid(format!(
             "The mirror's settings, files and patterns take more than {MAX_MIRROR_BYTES} bytes: use a \
-             trust store with only the source's authorities, and patterns in the place of lists of names."
+             trust store with only the source's CA certificates, and patterns in the place of lists of names."
         )));
     }
     // The mirror comes first. If the controller fails between two entries, its patterns find the rest.
