@@ -309,7 +309,7 @@ pub static KEYS: &[Key] = key_table! {
     "ottla.scrub.bytes.per.second" Long(0, MAX_LONG), Some("8388608"), ClusterWide,
         "How fast segments are read to be verified in the background; 0 pauses that.";
     "ottla.scrub.enable" Boolean, Some("true"), ClusterWide,
-        "Whether all segments are verified in the background, and mended from other replicas where they are damaged.";
+        "Whether all segments are verified in the background, and repaired from other replicas where they are corrupt.";
     "ottla.scrub.interval.ms" Long(1, MAX_LONG), Some("604800000"), ClusterWide,
         "How long after the beginning of one pass over all segments the next one begins.";
     "ottla.streams.topology.description.enable" Boolean, Some("true"), ReadOnly,

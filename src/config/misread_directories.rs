@@ -18,7 +18,7 @@ impl BrokerConfig {
             if found != *directory {
                 warnings.push(format!(
                     "the data of {} is used in {}, as an earlier build misread that name: stop the node and \
-                     rename the directory to mend that",
+                     rename the directory to fix that",
                     directory.display(),
                     found.display()
                 ));

@@ -65,7 +65,7 @@ impl LostContact {
             })
             .collect();
         format!(
-            "{answer} of {all} controllers {verb}, and {needed} are needed. Silent: {}. Start them, or mend \
+            "{answer} of {all} controllers {verb}, and {needed} are needed. Silent: {}. Start them, or repair \
              the network to them. If their disks are lost, see ottla metadata-quorum --unsafe-recover",
             silent.join(", ")
         )
@@ -197,7 +197,7 @@ mod tests {
             quorum.to_string(),
             "no active controller has been heard for 12.3 s: 1 of 3 controllers answers, and 2 are needed. \
              Silent: node 2 at c2:9093 since 00:00:01.500 UTC, node 3 at c3:9093 since 00:01:01.000 UTC. \
-             Start them, or mend the network to them. If their disks are lost, see ottla metadata-quorum \
+             Start them, or repair the network to them. If their disks are lost, see ottla metadata-quorum \
              --unsafe-recover"
         );
         let unreached = lost(vec![voter(1, None), voter(2, None), voter(3, None)]).to_string();

@@ -11,7 +11,7 @@ pub enum KraftError {
     #[error("{file} cannot be read: {reason}")]
     Unreadable { file: String, reason: String },
     /// A snapshot is not whole, or the log is damaged before its end.
-    #[error("{file} is damaged at byte {position}: {reason}. {RESTORE}")]
+    #[error("{file} is corrupt at byte {position}: {reason}. {RESTORE}")]
     Damaged { file: String, position: u64, reason: String },
     /// A snapshot or a segment is gone.
     #[error(

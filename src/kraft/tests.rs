@@ -196,14 +196,14 @@ fn damage_and_missing_files_are_refused() {
         folder.get_mut(name).unwrap()
     }
     let cases: [(Harm, &str); 10] = [
-        (|it| file(it, NEWEST_SNAPSHOT)[3000] ^= 1, "checkpoint is damaged at byte 269"),
+        (|it| file(it, NEWEST_SNAPSHOT)[3000] ^= 1, "checkpoint is corrupt at byte 269"),
         (|it| file(it, NEWEST_SNAPSHOT).truncate(269 + 6475), "ends before its footer"),
         (|it| drop(file(it, NEWEST_SNAPSHOT).drain(..269)), "has no header"),
         (|it| file(it, NEWEST_SNAPSHOT).clear(), "ends before its footer"),
-        (|it| file(it, LAST_SEGMENT)[65] ^= 1, "222.log is damaged at byte 0: the checksum"),
-        (|it| file(it, LAST_SEGMENT)[9] ^= 1, "222.log is damaged at byte 0"),
+        (|it| file(it, LAST_SEGMENT)[65] ^= 1, "222.log is corrupt at byte 0: the checksum"),
+        (|it| file(it, LAST_SEGMENT)[9] ^= 1, "222.log is corrupt at byte 0"),
         (|it| file(it, LAST_SEGMENT)[7] ^= 2, "where 222 is due"),
-        (|it| file(it, MIDDLE_SEGMENT).truncate(5690), "159.log is damaged"),
+        (|it| file(it, MIDDLE_SEGMENT).truncate(5690), "159.log is corrupt"),
         (|it| drop(it.remove(MIDDLE_SEGMENT)), "missing: nothing has the metadata from offset 205"),
         (|it| it.retain(|name, _| name.ends_with("9.log")), "from offset 0 to"),
     ];

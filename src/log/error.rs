@@ -191,7 +191,7 @@ pub enum ReadError {
     #[error("the records are not in the page cache")]
     WouldBlock,
     /// These offsets were found damaged, and have not been mended yet.
-    #[error("offsets {from} to {to} are damaged: {reason}")]
+    #[error("offsets {from} to {to} are corrupt: {reason}")]
     Damaged {
         /// The first unreadable offset.
         from: Offset,

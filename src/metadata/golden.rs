@@ -501,7 +501,7 @@ fn unknown_record_type_or_version_is_a_descriptive_error() {
         ("020500", "metadata record with frame version 2"),
         ("011700", "metadata record of unknown type 23: this node is too old"),
         ("010501", "metadata record of type 5 in unknown version 1: this node is too old"),
-        ("0105", "metadata record is damaged"),
+        ("0105", "metadata record is corrupt"),
         ("010a000266000200ff", "metadata record has 1 bytes too many"),
         ("010800090274026b0000", "configuration resource type 9"),
     ] {

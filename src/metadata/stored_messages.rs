@@ -239,7 +239,7 @@ pub enum RecordError {
         kind: u32,
         version: u32,
     },
-    #[error("metadata record is damaged: {0}")]
+    #[error("metadata record is corrupt: {0}")]
     Damaged(#[from] DecodeError),
     /// A number has no meaning that this node knows.
     #[error("metadata record has {what} {value}, which is not known")]

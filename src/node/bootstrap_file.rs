@@ -99,7 +99,7 @@ impl BootstrapFile {
         })?;
         let file = serde_json::from_slice(&content).ok().filter(BootstrapFile::is_sound);
         file.map(Some).ok_or_else(|| {
-            format!("{shown} is damaged: remove it, and run `ottla storage format` again")
+            format!("{shown} is corrupt: remove it, and run `ottla storage format` again")
         })
     }
 

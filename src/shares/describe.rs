@@ -224,7 +224,7 @@ fn crowded(queue: &ShareQueue, crowding: Crowding, settings: &ShareSettings) -> 
     Some(match crowding {
         Crowding::TooManyInBackoff => format!(
             "{MAX_HOLDING_KEYS} or more records are in back-off and hold their keys, so no further record is \
-             taken up. Mend what makes them fail, and wake them; or cancel them."
+             taken up. Fix what makes them fail, and wake them; or cancel them."
         ),
         Crowding::WaitingForKeys => {
             let (records, first) = hottest.map(|it| (it.records, it.first_offset))?;

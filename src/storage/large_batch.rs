@@ -36,7 +36,7 @@ pub(super) fn read(directory: &Path) -> io::Result<Option<Vec<CatalogChange>>> {
         content => content?,
     };
     let changes = parse(&content);
-    let damaged = || io::Error::new(io::ErrorKind::InvalidData, format!("{NAME} is damaged"));
+    let damaged = || io::Error::new(io::ErrorKind::InvalidData, format!("{NAME} is corrupt"));
     changes.map(Some).ok_or_else(damaged)
 }
 

@@ -65,7 +65,7 @@ impl Journal {
             }
             Err(_) => return Ok(None),
         };
-        let damaged = |_| TakeoverError::Damaged { path, fault: "is damaged" };
+        let damaged = |_| TakeoverError::Damaged { path, fault: "is corrupt" };
         serde_json::from_slice(&content).map(Some).map_err(damaged)
     }
 

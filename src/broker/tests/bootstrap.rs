@@ -163,5 +163,5 @@ async fn damaged_bootstrap_file_stops_the_start() {
     seams.disk.write_atomic(&path.join(BOOTSTRAP_FILE), b"{\"cluster_id\":").unwrap();
     let config = BrokerConfig::load(CONFIG, &[], |_| None).unwrap();
     let error = Server::start(config, seams).await.err().unwrap().to_string();
-    assert!(error.starts_with("/one/ottla-bootstrap.json is damaged: remove it"), "{error}");
+    assert!(error.starts_with("/one/ottla-bootstrap.json is corrupt: remove it"), "{error}");
 }

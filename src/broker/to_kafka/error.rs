@@ -116,7 +116,7 @@ pub enum ToKafkaError {
     #[error(
         "__share_group_state-{partition} of node {node} cannot be read, so it may have delayed records that \
          Kafka would take for done: {reason}. Start Ottla again, after --cancel on the nodes that are \
-         prepared, and have it mended with `ottla log-dirs --verify`"
+         prepared, and have it repaired with `ottla log-dirs --verify`"
     )]
     SleepersUnknown { node: NodeId, partition: PartitionId, reason: String },
     #[error(transparent)]

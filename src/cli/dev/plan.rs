@@ -216,7 +216,7 @@ impl Plan {
         let found = self.brokers.iter().find(is_elsewhere)?.data_directory.parent()?;
         Some(format!(
             "the data is used in {}, as an earlier build misread the name of {}: stop the cluster and move it \
-             there to mend that",
+             there to fix that",
             found.display(),
             self.directory.display()
         ))

@@ -64,7 +64,7 @@ pub struct DumpLogArgs {
     /// Check only that indexes can be used
     #[arg(long)]
     index_sanity_check: bool,
-    /// Behind damage, take nothing larger for a batch
+    /// The largest batch to look for after corrupt data
     #[arg(long, value_name = "BYTES", default_value_t = 5 << 20)]
     max_message_size: u64,
     /// Read at most so many bytes of each file

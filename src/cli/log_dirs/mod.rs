@@ -44,7 +44,7 @@ pub struct LogDirsArgs {
     #[arg(long, requires = "describe")]
     human_readable: bool,
 
-    /// Verify the logs, and mend from other replicas what is damaged; exit code 1 if anything was
+    /// Verify the logs, and repair corrupt data from other replicas; exit code 1 if any was corrupt
     #[arg(long)]
     verify: bool,
     /// How many bytes per second each broker may read, with --verify

@@ -188,7 +188,7 @@ fn text(report: &PromotionReport, args: &PromoteArgs) -> String {
         }
         PromotionProgress::Waiting => {
             let advice = match report.missing.iter().any(|missing| missing.is_lasting) {
-                true => "Waiting does not mend all of this.",
+                true => "Waiting does not fix all of this.",
                 false => "Stop the producers at the source, see that it can be reached, and run this again.",
             };
             let missing = missing("Missing", report);

@@ -28,7 +28,7 @@ const SETTLING: Duration = Duration::from_secs(3);
 #[derive(Debug, Clone, Args)]
 #[command(
     group = clap::ArgGroup::new("action").args(["describe", "verify"]).required(true),
-    after_help = "The exit code is 2 if an object is missing or damaged, or a leader reports a problem."
+    after_help = "The exit code is 2 if an object is missing or corrupt, or a leader reports a problem."
 )]
 pub struct RemoteArgs {
     #[command(flatten)]

@@ -266,7 +266,7 @@ impl Fetcher {
         if data.diverging_epoch.end_offset >= 0 {
             let end = Offset(data.diverging_epoch.end_offset);
             eprintln!(
-                "WARN {topic_partition} was cut off at offset {end}: reading goes on from there \
+                "WARN {topic_partition} was truncated at offset {end}: reading goes on from there \
                  instead of {}",
                 position.offset
             );

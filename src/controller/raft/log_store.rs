@@ -34,7 +34,7 @@ pub enum LogStoreError {
     #[error(transparent)]
     QuorumState(#[from] QuorumStateError),
     #[error(
-        "the metadata log ends at {log_end}, but had been synced up to {synced_end}: it is damaged, \
+        "the metadata log ends at {log_end}, but had been synced up to {synced_end}: it is corrupt, \
          and this node must not vote again under its directory id: move the metadata directory \
          away and let the node join anew"
     )]
@@ -44,7 +44,7 @@ pub enum LogStoreError {
         synced_end: u64,
     },
     #[error(
-        "the metadata log is damaged: {0}: this node must not vote again under its directory id: \
+        "the metadata log is corrupt: {0}: this node must not vote again under its directory id: \
          move the metadata directory away and let the node join anew"
     )]
     Damaged(String),

@@ -86,7 +86,7 @@ pub enum QuorumStateError {
     },
     /// Neither slot is valid.
     #[error(
-        "{path}: both copies of the vote are damaged; this node must not vote again under its \
+        "{path}: both copies of the vote are corrupt; this node must not vote again under its \
          directory id: move the metadata directory away and let the node join anew"
     )]
     Damaged {
@@ -145,7 +145,7 @@ impl QuorumStateFile {
         if damaged_slots > 0 {
             tracing::warn!(
                 path = %file.path.display(),
-                "one copy of the vote was torn or is damaged: it is written anew from the other"
+                "one copy of the vote was torn or is corrupt: it is written anew from the other"
             );
         }
         file.write(file.state.clone())?;

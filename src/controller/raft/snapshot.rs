@@ -36,7 +36,7 @@ pub enum SnapshotError {
         path: PathBuf,
         source: Box<SnapshotError>,
     },
-    #[error("the snapshot is damaged: {0}")]
+    #[error("the snapshot is corrupt: {0}")]
     Damaged(&'static str),
     #[error("the snapshot cannot be read: {0}")]
     Unreadable(String),

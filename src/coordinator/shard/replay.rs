@@ -16,7 +16,7 @@ pub(super) enum ReplayError {
     #[error(transparent)]
     Read(#[from] ReadError),
     /// A batch is damaged.
-    #[error("the batch at or behind offset {offset} is damaged: {error}")]
+    #[error("the batch at or behind offset {offset} is corrupt: {error}")]
     Batch { offset: Offset, error: RecordError },
     /// The machine cannot decode a record.
     #[error("the record at offset {offset} cannot be understood: {error}")]

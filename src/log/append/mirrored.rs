@@ -44,7 +44,7 @@ pub enum UnfitBatch {
          delete them there (kafka-delete-records), or copy this topic with a consumer and a producer"
     )]
     OldFormat { offset: Offset, magic: i8 },
-    #[error("the source sent a damaged batch at offset {offset}: {reason}")]
+    #[error("the source sent a corrupt batch at offset {offset}: {reason}")]
     Corrupt { offset: Offset, reason: String },
     #[error(
         "the source has one batch from offset {base_offset} to {last_offset}, and the records here end at {log_end}, \

@@ -80,7 +80,7 @@ impl Log {
         let _trimming = self.trimming.lock();
         self.check_writable()?;
         if self.cuts() != cuts {
-            return Err(CleanError::Interrupted("the log was cut"));
+            return Err(CleanError::Interrupted("the log was truncated"));
         }
         self.ends.compacted.store(to.0, Ordering::Release);
         let id = self.topic_id_partition();

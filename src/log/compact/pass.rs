@@ -218,7 +218,7 @@ impl Cleaning {
         let is_cut = self.log.cuts() != self.cuts;
         drop(writer);
         if is_cut {
-            return CleanError::Interrupted("the log was cut");
+            return CleanError::Interrupted("the log was truncated");
         }
         self.log.suspect(damage);
         error
@@ -226,7 +226,7 @@ impl Cleaning {
 
     fn go_on(&mut self, budget_bytes: u64) -> Result<Step, CleanError> {
         if self.log.cuts() != self.cuts {
-            return Err(CleanError::Interrupted("the log was cut"));
+            return Err(CleanError::Interrupted("the log was truncated"));
         }
         let mut done = 0;
         while done < budget_bytes {

@@ -224,7 +224,7 @@ fn replace_catalog(
     let aside = path.join(format!("{CATALOG}.damaged-{}", environment.clock.wall()));
     tracing::error!(
         %reason, aside = %aside.display(),
-        "the catalog is damaged: it is set aside and rebuilt from the segments"
+        "the catalog is corrupt: it is set aside and rebuilt from the segments"
     );
     damage.lost()?;
     let disk = &*environment.disk;

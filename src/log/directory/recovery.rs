@@ -178,7 +178,7 @@ impl<'a> Recovery<'a> {
             Some(Some(file)) => (file.starts.log, file.starts.local.max(first_base)),
             Some(None) => {
                 // A leader deletes the remote records below its log start, so in doubt that is low.
-                tracing::error!(log = %self.name, "the catalog is lost and {START_FILE} is damaged: the log starts at 0, and the leader epochs of its remote records are unknown");
+                tracing::error!(log = %self.name, "the catalog is lost and {START_FILE} is corrupt: the log starts at 0, and the leader epochs of its remote records are unknown");
                 (Offset::ZERO, first_base)
             }
         };
@@ -278,10 +278,10 @@ impl<'a> Recovery<'a> {
         let log_end = self.log_end();
         let was_durable = self.summary.lost_below_recovery_point || log_end < self.recovery_point;
         if was_durable && !self.summary.rebuilt {
-            tracing::error!(log = %self.name, at = %log_end, %reason, "the log is damaged: the rest is cut off");
+            tracing::error!(log = %self.name, at = %log_end, %reason, "the log is corrupt: the rest is truncated");
             self.damage.lost()?;
         } else {
-            tracing::warn!(log = %self.name, at = %log_end, %reason, "the end of the log is incomplete and is cut off");
+            tracing::warn!(log = %self.name, at = %log_end, %reason, "the end of the log is incomplete and is truncated");
             if !torn {
                 self.damage.lost_unsynced()?;
             }

@@ -85,7 +85,7 @@ impl Mending {
             false => check.findings().iter().cloned().collect(),
         };
         if damaged.iter().any(|damaged| damaged.to > log.high_watermark()) {
-            return Err(MendError::NotYet("not all that is damaged is committed"));
+            return Err(MendError::NotYet("not all that is corrupt is committed"));
         }
         log.close_for_mending(segment)?;
         if segment.next_offset() > log.recovery_point() {
@@ -298,7 +298,7 @@ impl Log {
         let mut writer = self.writer.lock();
         if Arc::ptr_eq(&self.active(), segment) {
             self.check_writable()?;
-            tracing::info!(log = %self.topic_partition, "closing the damaged active segment");
+            tracing::info!(log = %self.topic_partition, "closing the corrupt active segment");
             self.roll_at_end(&mut writer)?;
         }
         Ok(())

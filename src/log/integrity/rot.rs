@@ -48,7 +48,7 @@ impl Log {
         let name = path.file_name().map(|name| name.to_string_lossy()).unwrap_or_default();
         let Some(base) = base_offset_of(&name) else { return };
         if self.has_segment(base) && self.rot.suspects.lock().insert(base) {
-            tracing::error!(log = %self.topic_partition, %error, "a reader has met damage");
+            tracing::error!(log = %self.topic_partition, %error, "a reader has found corrupt data");
             self.shared.report_damage();
         }
     }
@@ -88,7 +88,7 @@ impl Log {
             let Finding { segment, position, from, to, reason, .. } = finding;
             tracing::error!(
                 log = %self.topic_partition, %segment, position, %from, %to, reason,
-                "a segment is damaged: what lies there is not served"
+                "a segment is corrupt: what lies there is not served"
             );
         }
         let is_other = |known: &&Finding| known.segment != base && self.has_segment(known.segment);

@@ -41,7 +41,7 @@ pub(crate) fn keep(log: &Log, base: Offset, findings: &[Finding]) {
         }
     });
     if let Err(error) = kept {
-        tracing::warn!(log = %log.topic_partition(), %error, "cannot store what is damaged: the next start has to find it again");
+        tracing::warn!(log = %log.topic_partition(), %error, "cannot store what is corrupt: the next start has to find it again");
     }
 }
 
@@ -67,7 +67,7 @@ impl LogDirectory {
         let entries = match self.shared.gate.catalog().scan_prefix(PREFIX) {
             Ok(entries) => entries,
             Err(error) => {
-                tracing::warn!(%error, "cannot read which damage was known before this start");
+                tracing::warn!(%error, "cannot read which corruption was known before this start");
                 return;
             }
         };

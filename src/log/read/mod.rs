@@ -118,7 +118,7 @@ impl Log {
         if matches!(error, ReadError::Corrupt { .. }) {
             let reason = error.to_string();
             if self.note_incident(IncidentKind::Corrupt, offset, offset, 0, &reason) {
-                tracing::error!(log = %self.topic_partition, %offset, reason, "damage was met");
+                tracing::error!(log = %self.topic_partition, %offset, reason, "corrupt data was found");
             }
         }
     }

@@ -258,7 +258,7 @@ impl Log {
         self.check_present()?;
         self.check_open()?;
         if self.cuts() != new.cuts {
-            return Err(ReplaceError::Stale("the log was cut"));
+            return Err(ReplaceError::Stale("the log was truncated"));
         }
         let segments = self.segments.load();
         let (Some(oldest), Some(newest)) = (old.first(), old.last()) else {

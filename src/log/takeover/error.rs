@@ -13,13 +13,13 @@ pub enum ImportError {
     )]
     OldFormat { path: PathBuf, magic: u8 },
     #[error(
-        "{path} is damaged at position {position}, in what Kafka had synced: {reason}. If other \
+        "{path} is corrupt at position {position}, in what Kafka had synced: {reason}. If other \
          replicas have the partition, move its folder away. Otherwise remove the segment's .index \
-         file, then start and stop Kafka, which cuts the damage off"
+         file, then start and stop Kafka, which truncates the log there"
     )]
     DamagedSegment { path: PathBuf, position: u64, reason: String },
     #[error(
-        "{path} is damaged: {reason}. Without it, records that were deleted from the beginning of \
+        "{path} is corrupt: {reason}. Without it, records that were deleted from the beginning of \
          logs may be readable again. If that is acceptable, remove the file"
     )]
     DamagedLogStarts { path: PathBuf, reason: String },

@@ -720,15 +720,15 @@ fn logs_that_cannot_come_are_refused_with_the_file_and_the_mend() {
         ),
         (
             |it| it.change(1, LOG_SUFFIX, |bytes| bytes.truncate(bytes.len() - 1)),
-            ".log is damaged at",
+            ".log is corrupt at",
         ),
         (
             |it| it.change(3, LOG_SUFFIX, |bytes| bytes.truncate(bytes.len() - 1)),
-            ".log is damaged at",
+            ".log is corrupt at",
         ),
         (
             |it| put(&it.world, &Path::new(KAFKA).join(LOG_START_CHECKPOINT), b"0\n2\n"),
-            "log-start-offset-checkpoint is damaged",
+            "log-start-offset-checkpoint is corrupt",
         ),
         (|it| it.world.disk.set_capacity(Some(1_000)), "make room"),
         (|it| put(&it.world, &in_folder("partition.metadata"), b""), "which topic id"),

@@ -140,7 +140,7 @@ fn rule_mirrors_an_unfit_batch_is_refused_by_name_after_those_before_it() {
         (changed(16, 0).slice(..30), "old format (magic 0) at offset 2"),
         (changed(16, 1), "old format (magic 1) at offset 2"),
         (changed(16, 3), "unknown record format 3"),
-        (changed(80, 0xff), "damaged batch at offset 2: the checksum"),
+        (changed(80, 0xff), "corrupt batch at offset 2: the checksum"),
         (changed(8, 0xff), "bytes long"),
         (changed(0, 0x80), "offsets do not follow"),
         (changed(0, 0x7f), "offsets do not follow"),

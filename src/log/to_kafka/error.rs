@@ -11,8 +11,8 @@ pub enum StageError {
     Storage(#[from] StorageError),
     /// Kafka would cut the log at the damage, and say so only in its own log.
     #[error(
-        "{log} cannot be read: {error}; start Ottla, which mends it from another replica, or delete \
-         the records up to the damage with `ottla delete-records`"
+        "{log} cannot be read: {error}; start Ottla, which repairs it from another replica, or delete \
+         the records up to the corruption with `ottla delete-records`"
     )]
     Unreadable { log: TopicPartition, error: ReadError },
     #[error("{0} was moving to a directory that log.dirs does not name: name that directory again")]

@@ -128,7 +128,7 @@ impl LogFiles<'_> {
             for located in wanted {
                 match located.and_then(|located| visit(segment, located)) {
                     Err(error @ ReadError::Corrupt { .. }) => {
-                        tracing::warn!(log = %self.name, %error, "a damaged batch is skipped: its producer may not be known");
+                        tracing::warn!(log = %self.name, %error, "a corrupt batch is skipped: its producer may not be known");
                         is_whole = false;
                     }
                     visited => visited?,

@@ -323,7 +323,7 @@ fn judge_groups(source: &SourceStatus, is_forced: bool, verdict: &mut Verdict) {
     let mend = if is_forced {
         ""
     } else {
-        "; mend that, or leave them out with 'ottla mirror start --exclude-group'"
+        "; fix that, or leave them out with 'ottla mirror start --exclude-group'"
     };
     verdict.add(sentence("groups whose offsets cannot be copied", failed, mend), false);
     let ids = |is_meant: fn(GroupState, bool) -> bool| {

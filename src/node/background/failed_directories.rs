@@ -63,11 +63,11 @@ impl FailedDirectories {
             let path = metadata.named_path().display();
             return Some(format!(
                 "log directory {path} failed, which has the cluster's metadata; see the log above, \
-                 mend it, start again"
+                 repair it, start again"
             ));
         }
         data.iter().all(|directory| directory.is_offline()).then(|| {
-            "every log directory has failed; see the log above, mend them, start again".to_owned()
+            "every log directory has failed; see the log above, repair them, start again".to_owned()
         })
     }
 

@@ -39,13 +39,13 @@ impl MendOutcome {
         match self {
             MendOutcome::Sound => tracing::info!(%log, %segment, "a segment is sound after all"),
             MendOutcome::Mended { fetched_bytes } => {
-                tracing::info!(%log, %segment, fetched_bytes, "a damaged segment is mended");
+                tracing::info!(%log, %segment, fetched_bytes, "a corrupt segment is repaired");
             }
             MendOutcome::NotYet(reason) => {
-                tracing::debug!(%log, %segment, reason, "a segment is mended later");
+                tracing::debug!(%log, %segment, reason, "a segment is repaired later");
             }
             MendOutcome::Failed(reason) => {
-                tracing::error!(%log, %segment, reason, "a segment stays damaged");
+                tracing::error!(%log, %segment, reason, "a segment stays corrupt");
             }
         }
     }

@@ -9,7 +9,7 @@ use crate::der::DerError;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KeyStoreError {
     #[error(
-        "the store's password is wrong, or the file is damaged: check `ssl.keystore.password` or `ssl.truststore.password`"
+        "the store's password is wrong, or the file is corrupt: check `ssl.keystore.password` or `ssl.truststore.password`"
     )]
     WrongPassword,
     #[error("the store is encrypted: set `ssl.keystore.password` or `ssl.truststore.password`")]
@@ -33,7 +33,7 @@ pub enum KeyStoreError {
     #[error("the store ends too early: copy the whole file again")]
     Truncated,
     #[error(
-        "the store is damaged or in a format that is not supported: write it anew with `keytool -importkeystore -deststoretype PKCS12`"
+        "the store is corrupt or in a format that is not supported: write it anew with `keytool -importkeystore -deststoretype PKCS12`"
     )]
     Malformed,
     #[error(
