@@ -30,13 +30,13 @@ pub struct TakeoverArgs {
     /// Take the node's settings from the variables of Kafka's images; --config may be missing then
     #[arg(long)]
     kafka_environment: bool,
-    /// Say whether this node's directories can be taken over, and what comes along; changes nothing
+    /// Say whether this node's directories can be taken over, and what is migrated; changes nothing
     #[arg(long, group = "action")]
     check: bool,
     /// Delete Kafka's files and free their space; the node may be running
     #[arg(long, group = "action")]
     finish: bool,
-    /// Delete all that Ottla has written on this stopped node; Kafka's files stay as they were
+    /// Roll back: delete all that Ottla has written on this stopped node; Kafka's files stay as they were
     #[arg(long, group = "action")]
     discard: bool,
     /// Finish although Kafka has run since the takeover; what it has written since is lost

@@ -148,7 +148,7 @@ pub static KEYS: &[Key] = key_table! {
     "group.share.session.timeout.ms" Int(1, MAX_INT), Some("45000"), ReadOnly,
         "How long a silent member of a share group is taken to be alive.";
     "group.streams.acceptable.recovery.lag" Long(0, MAX_LONG), Some("10000"), ReadOnly,
-        "How many records a copy of a task's state may be behind and still take the task over.";
+        "How many records a copy of a task's state may be behind and still become the active task.";
     "group.streams.assignment.interval.ms" Int(0, MAX_INT), Some("1000"), ClusterWide,
         "For so long after an assignment a streams group gathers changes for the next one.";
     "group.streams.assignors" List(&["sticky", STICKY_ASSIGNOR]), Some("sticky"), ReadOnly,

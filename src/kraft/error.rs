@@ -46,7 +46,7 @@ pub enum KraftError {
     )]
     Migrating,
     /// A topic cannot come along as it is, and going on without it would lose records.
-    #[error("topic {topic} cannot come along: {reason}. Change or delete it in Kafka first")]
+    #[error("topic {topic} cannot be migrated: {reason}. Change or delete it in Kafka first")]
     Topic { topic: String, reason: String },
     /// An image cannot be written as a snapshot with these options.
     #[error("no snapshot for Kafka can be written: {0}")]

@@ -321,7 +321,7 @@ fn what_cannot_be_taken_over_is_refused_with_its_mend() {
         (tiered("true"), "tiered storage, which is on for t."),
         (migration(1), "migration from ZooKeeper is under way"),
         (migration(2), "migration from ZooKeeper is under way"),
-        (config(2, "t", "cleanup.policy", "keep"), "topic t cannot come along"),
+        (config(2, "t", "cleanup.policy", "keep"), "topic t cannot be migrated"),
         (topic("../up"), "Topic name is invalid"),
         (change(|it| it.partition_id = 4), "changes t-4, which does not exist"),
         (change(|it| it.replicas = Some(vec![])), "partition 0 has no replicas"),

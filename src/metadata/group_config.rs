@@ -76,7 +76,7 @@ keys! {
     "share.session.timeout.ms" Int(1, MAX_INT), "45000",
         "How long a silent member of a share group is taken to be alive.";
     "streams.acceptable.recovery.lag" Long(0, i64::MAX), "10000",
-        "How many records a copy of a task's state may be behind and still take the task over.";
+        "How many records a copy of a task's state may be behind and still become the active task.";
     "streams.assignment.interval.ms" Int(0, MAX_INT), "1000",
         "For so long after an assignment a streams group gathers changes for the next one.";
     "streams.assignor.name" Text(&["", STICKY]), "",

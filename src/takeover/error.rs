@@ -98,7 +98,7 @@ pub enum TakeoverError {
     NotJoined,
     #[error(
         "log directory {0}: the takeover is finished, and Kafka's files are gone; \
-         `ottla storage to-kafka` leads back to Kafka"
+         `ottla storage to-kafka` rolls back to Kafka"
     )]
     Finished(PathBuf),
     /// The sentence of another part.

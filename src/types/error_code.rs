@@ -131,7 +131,7 @@ error_codes! {
     79 MemberIdRequired "MEMBER_ID_REQUIRED" retriable false: "The member must join again with the member id that it was given.";
     80 PreferredLeaderNotAvailable "PREFERRED_LEADER_NOT_AVAILABLE" retriable true: "The preferred leader was not available.";
     81 GroupMaxSizeReached "GROUP_MAX_SIZE_REACHED" retriable false: "The group has reached its maximum size.";
-    82 FencedInstanceId "FENCED_INSTANCE_ID" retriable false: "Another member with the same group.instance.id has taken over.";
+    82 FencedInstanceId "FENCED_INSTANCE_ID" retriable false: "Another member with the same group.instance.id has replaced this one.";
     83 EligibleLeadersNotAvailable "ELIGIBLE_LEADERS_NOT_AVAILABLE" retriable true: "No eligible leader is available.";
     84 ElectionNotNeeded "ELECTION_NOT_NEEDED" retriable true: "The partition's leader needs no election.";
     85 NoReassignmentInProgress "NO_REASSIGNMENT_IN_PROGRESS" retriable false: "No partition reassignment is in progress.";

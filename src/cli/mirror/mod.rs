@@ -23,7 +23,7 @@ use ottla_client::properties::Properties;
 use ottla_client::{ClientFailure, Cluster, ClusterOptions};
 use ottla_types::text::printable;
 
-/// Move in from a running Kafka cluster: mirror its topics and groups with the same offsets, then make them writable here
+/// Migrate from a running Kafka cluster: mirror its topics and groups with the same offsets, then make them writable here
 #[derive(Debug, Clone, Args)]
 #[command(
     after_help = "Exit codes: 0 done; 1 an error; 2 'status' or 'verify' found a problem; 3 not ready yet."

@@ -128,7 +128,7 @@ fn text(started: &StartedMirror, servers: &str, is_dry_run: bool) -> String {
     if !started.topics.is_empty() {
         text += &table.to_string();
     }
-    text += &list("Not taken along", &started.not_taken_along);
+    text += &list("Not migrated", &started.not_taken_along);
     text + match is_dry_run {
         true => "\nNothing has changed. Run it without --dry-run to begin.\n",
         false => {

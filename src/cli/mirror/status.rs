@@ -22,7 +22,7 @@ use ottla_types::{Offset, PartitionId, TopicPartition};
 /// The interval between looks, with `--wait`.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Show how far each topic and group is, what is not taken along, and what is wrong
+/// Show how far each topic and group is, what is not migrated, and what is wrong
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:\n  \
     ottla mirror status --topic orders --partitions\n  \
@@ -148,7 +148,7 @@ fn text(view: &MirrorsView) -> String {
                 + &topics(&own)
                 + &partitions(&own)
                 + &groups(source)
-                + &list("Not taken along", &source.not_taken_along)
+                + &list("Not migrated", &source.not_taken_along)
                 + &list("The last promotion was given up", &source.promotion_given_up),
         );
     }
@@ -307,7 +307,7 @@ mod tests {
              orders          mirroring  2          17             1.5\n\n\
              GROUP           OFFSETS    PARTITIONS ACTIVE-AT-SOURCE\n\
              bill\u{fffd}ing        behind     2          yes\n\n\
-             Not taken along:\n  - 3 ACLs\n"
+             Not migrated:\n  - 3 ACLs\n"
         );
     }
 

@@ -41,7 +41,7 @@ use ottla_types::Random;
 use ottla_types::ids::{uuid_from_base64, uuid_to_base64};
 use ottla_types::random::SystemRandom;
 
-/// Format a node's directories, back them up, give them to Kafka, or make a copied cluster one of its own
+/// Format a node's directories, back them up, roll them back to Kafka, or give a copied cluster a new id
 #[derive(Debug, Clone, Args)]
 pub struct StorageArgs {
     #[command(subcommand)]
@@ -83,7 +83,7 @@ enum Action {
         #[arg(long, short = 't', value_name = "ID")]
         cluster_id: Option<String>,
     },
-    /// Make the directories of stopped nodes Kafka's, with all that they hold
+    /// Roll back to Kafka: convert the directories of stopped nodes, with all their data
     ///
     /// Where one machine sees the disks of all nodes, give --config once for each. Otherwise run this on every node
     /// with --write-report, and then on every node with --report and the reports of all. If it is interrupted, run it

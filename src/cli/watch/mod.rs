@@ -165,7 +165,7 @@ impl Screen {
         if opened.is_err() {
             ratatui::restore();
         }
-        let terminal = opened.context("cannot take the terminal over; try it with '| cat'")?;
+        let terminal = opened.context("cannot control the terminal; try it with '| cat'")?;
         Ok(Screen { terminal })
     }
 }

@@ -45,7 +45,7 @@ export function show(main, _place, signal) {
       topics.set(mirrors.topics);
       groupPart.hidden = known.length === 0;
       groups.set(known);
-      draw(staying, left.length > 0 && [h('h2', null, 'Not taken along'),
+      draw(staying, left.length > 0 && [h('h2', null, 'Not migrated'),
         h('ul.sentences', null, left.map((sentence) => h('li', null, sentence)))]);
     },
   });
