@@ -14,7 +14,7 @@ use ottla_client::options::Endpoints;
 use ottla_protocol::messages::describe_cluster::DescribeClusterResponse;
 use ottla_types::NodeId;
 
-/// Show the cluster's id or its nodes, or remove a node for good
+/// Show the cluster's id or its nodes, or unregister a node
 #[derive(Debug, Clone, Args)]
 pub struct ClusterArgs {
     #[command(flatten)]
@@ -29,11 +29,11 @@ enum Action {
     ClusterId,
     /// Show where the nodes are reached
     ListEndpoints {
-        /// Brokers too that are not in service
+        /// Also list fenced brokers
         #[arg(long)]
         include_fenced_brokers: bool,
     },
-    /// Remove a broker for good that does not run any more
+    /// Permanently remove a stopped broker
     Unregister {
         /// The broker's id
         #[arg(long, short = 'i', value_name = "ID")]
@@ -42,7 +42,7 @@ enum Action {
         #[arg(long)]
         force: bool,
     },
-    /// Remove a controller for good that does not run any more and has no vote
+    /// Permanently remove a stopped controller that is not a voter
     UnregisterController {
         /// The controller's id
         #[arg(long, short = 'i', value_name = "ID")]

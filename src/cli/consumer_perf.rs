@@ -36,7 +36,7 @@ pub struct ConsumerPerfArgs {
     /// How many records to read
     #[arg(long, value_name = "COUNT", visible_alias = "messages")]
     num_records: u64,
-    /// Read as a member of this consumer group, from where it has come to (default: all partitions)
+    /// Read as a member of this consumer group, from its committed offsets (default: all partitions)
     #[arg(long, value_name = "GROUP")]
     group: Option<String>,
     /// How many bytes of a partition to ask for at a time

@@ -18,7 +18,7 @@ use ottla_types::{ErrorCode, TimestampMs};
 
 const DATES: &str = "yyyy-MM-dd'T'HH:mm";
 
-/// Make, list, renew and end tokens by which programs act for a user
+/// Create, list, renew and expire delegation tokens, by which programs act for a user
 #[derive(Debug, Clone, Args)]
 #[command(group = ArgGroup::new("action").required(true).args(["create", "renew", "expire", "describe"]))]
 pub struct DelegationTokensArgs {
@@ -27,13 +27,13 @@ pub struct DelegationTokensArgs {
     #[command(flatten)]
     config_file: CommandConfigArgs,
 
-    /// Make a token, and print its password (HMAC)
+    /// Create a token, and print its password (HMAC)
     #[arg(long, conflicts_with_all = ["hmac", "renew_time_period", "expiry_time_period"])]
     create: bool,
-    /// Let a token last longer
+    /// Renew a token
     #[arg(long, requires = "hmac", conflicts_with_all = ["renewer_principal", "max_life_time_period", "expiry_time_period", "owner_principal"])]
     renew: bool,
-    /// End a token, at once or soon
+    /// Expire a token, at once or soon
     #[arg(long, requires = "hmac", conflicts_with_all = ["renewer_principal", "max_life_time_period", "renew_time_period", "owner_principal"])]
     expire: bool,
     /// List tokens with their passwords: your own, and others that you may see
@@ -43,7 +43,7 @@ pub struct DelegationTokensArgs {
     /// With --create: for whom, instead of yourself; with --describe: whose tokens. As User:ada
     #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
     owner_principal: Vec<String>,
-    /// With --create: who else may renew and end the token
+    /// With --create: who else may renew and expire the token
     #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
     renewer_principal: Vec<String>,
     /// With --create: the longest time that the token can last; -1 for the brokers' own

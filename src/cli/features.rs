@@ -49,7 +49,7 @@ enum Action {
         #[arg(long)]
         r#unsafe: bool,
     },
-    /// Switch features off
+    /// Disable features
     Disable {
         /// A feature's name; may be given several times
         #[arg(long, value_name = "NAME", required = true)]

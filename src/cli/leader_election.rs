@@ -16,7 +16,7 @@ use ottla_client::ClusterOptions;
 use ottla_client::admin::{Elected, Election};
 use ottla_types::{ErrorCode, TopicPartition};
 
-/// Give partitions back to their preferred leaders, or elect one that may have lost records
+/// Run a preferred leader election, or an unclean one that may lose records
 #[derive(Debug, Clone, Args)]
 #[command(group = clap::ArgGroup::new("which").required(true).args(["topic", "all_topic_partitions", "path_to_json_file"]))]
 pub struct LeaderElectionArgs {

@@ -24,7 +24,7 @@ pub static KEYS: &[Key] = key_table! {
     "auto.leader.rebalance.enable" Boolean, Some("true"), ReadOnly,
         "Whether leadership goes back to the preferred replicas by itself.";
     "broker.heartbeat.interval.ms" Int(1, MAX_INT), Some("250"), ReadOnly,
-        "How often a broker tells the controller that it lives.";
+        "How often a broker sends a heartbeat to the controller.";
     "broker.id" Int(-1, MAX_INT), None, ReadOnly,
         "Kafka's old name for node.id; -1 says nothing.";
     "broker.rack" ANY, None, ReadOnly,
@@ -52,13 +52,13 @@ pub static KEYS: &[Key] = key_table! {
     "cordoned.log.dirs" ANY, Some(""), PerBroker,
         "The directories of log.dirs that get no new replicas; *: all of them.";
     "default.replication.factor" Int(1, MAX_SHORT), Some("1"), ReadOnly,
-        "How many replicas a topic has where nobody says.";
+        "How many replicas a new topic has by default.";
     "delete.topic.enable" Boolean, Some("true"), ReadOnly,
         "Whether topics can be deleted.";
     "errors.deadletterqueue.auto.create.topics.enable" Boolean, Some("false"), ClusterWide,
         "Whether a share group's dead-letter topic is created with the first dead letter, if it does not exist.";
     "errors.deadletterqueue.topic.name.prefix" ANY, Some("dlq."), ClusterWide,
-        "How the names of dead-letter topics must begin; empty: anyhow.";
+        "How the names of dead-letter topics must begin; empty: any name.";
     "fetch.max.bytes" Int(1024, MAX_INT), Some("57671680"), ReadOnly,
         "No answer to a fetch is larger, but for a first batch that is.";
     "follower.fetch.last.tiered.offset.enable" Boolean, Some("false"), ClusterWide,
@@ -239,7 +239,7 @@ pub static KEYS: &[Key] = key_table! {
     "node.id" Int(0, MAX_INT), None, ReadOnly,
         "This node's id, unique in the cluster.";
     "num.partitions" Int(1, MAX_INT), Some("1"), ReadOnly,
-        "How many partitions a topic has where nobody says.";
+        "How many partitions a new topic has by default.";
     "num.recovery.threads.per.data.dir" Int(1, MAX_INT), None, ClusterWide,
         "How many logs of a data directory are recovered at a time; the default is one for each core.";
     "offset.metadata.max.bytes" Int(0, MAX_INT), Some("4096"), ReadOnly,
@@ -253,7 +253,7 @@ pub static KEYS: &[Key] = key_table! {
     "offsets.retention.minutes" Int(1, MAX_INT), Some("10080"), ReadOnly,
         "How long the offsets of a group without members are kept.";
     "offsets.topic.compression.codec" Int(0, 4), Some("0"), ReadOnly,
-        "How the records of __consumer_offsets are packed: 0 not, 1 gzip, 2 snappy, 3 lz4, 4 zstd.";
+        "How the records of __consumer_offsets are compressed: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.";
     "offsets.topic.num.partitions" Int(1, MAX_INT), Some("50"), ReadOnly,
         "How many partitions __consumer_offsets is made with.";
     "offsets.topic.replication.factor" Int(1, MAX_SHORT), Some("3"), ReadOnly,
@@ -295,7 +295,7 @@ pub static KEYS: &[Key] = key_table! {
     "ottla.remote.storage.s3.ca.file" ANY, None, ReadOnly,
         "A PEM file with the CA certificates that are trusted for the S3 server. If not set: AWS_CA_BUNDLE, or else the system CA certificates.";
     "ottla.remote.storage.s3.credentials.file" ANY, None, ReadOnly,
-        "A file with the keys for S3, in the format of AWS's credentials file; it is read again while the broker runs. If not set: AWS's environment variables, or else the machine's role.";
+        "A file with the keys for S3, in the format of AWS's credentials file; it is read again while the broker runs. If not set: AWS's environment variables, or else an IAM role.";
     "ottla.remote.storage.s3.endpoint" ANY, None, ReadOnly,
         "The S3 server, as https://host:port. If not set: AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL, or else AWS.";
     "ottla.remote.storage.s3.path.style" Boolean, None, ReadOnly,
@@ -372,7 +372,7 @@ pub static KEYS: &[Key] = key_table! {
     "share.coordinator.snapshot.update.records.per.snapshot" Int(0, 500), Some("500"), ReadOnly,
         "After how many updates the state of a share partition is written whole.";
     "share.coordinator.state.topic.compression.codec" Int(0, 4), Some("0"), ReadOnly,
-        "How the records of __share_group_state are packed: 0 not, 1 gzip, 2 snappy, 3 lz4, 4 zstd.";
+        "How the records of __share_group_state are compressed: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.";
     "share.coordinator.state.topic.min.isr" Int(1, MAX_SHORT), Some("2"), ReadOnly,
         "The min.insync.replicas that __share_group_state is made with. If neither this nor the factor is set: 2 once the topic has 3 replicas.";
     "share.coordinator.state.topic.num.partitions" Int(1, MAX_INT), Some("50"), ReadOnly,

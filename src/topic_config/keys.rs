@@ -85,7 +85,7 @@ keys! {
         "io.confluent.kafka.serializers.subject.TopicNameStrategy", [],
         "Which subject the schema of a value belongs to.";
     "delete.retention.ms" Long(0, MAX), "86400000", [same("log.cleaner.delete.retention.ms")],
-        "How long a compacted topic keeps the markers of deleted keys.";
+        "How long a compacted topic keeps tombstones, the markers of deleted keys.";
     "errors.deadletterqueue.group.enable" Boolean, "false", [],
         "Whether share groups may write records here that they cannot deliver.";
     "file.delete.delay.ms" Long(0, MAX), "60000", [same("log.segment.delete.delay.ms")],

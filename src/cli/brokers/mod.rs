@@ -24,7 +24,7 @@ use crate::known_cluster::KnownCluster;
 use ottla_client::{Cluster, ClusterOptions};
 use ottla_types::NodeId;
 
-/// Show how partitions would be spread evenly over the brokers, and how many bytes that copies, or spread them so:
+/// Show how partitions would be spread evenly over the brokers, and how many bytes that copies, or run that reassignment:
 /// the same as 'ottla brokers --balance'
 #[derive(Debug, Clone, Args)]
 pub struct BalanceArgs {
@@ -33,7 +33,7 @@ pub struct BalanceArgs {
     #[command(flatten)]
     config_file: CommandConfigArgs,
 
-    /// Spread them so
+    /// Run the reassignment
     #[arg(long)]
     execute: bool,
     /// How many bytes per second each broker may copy
@@ -41,7 +41,7 @@ pub struct BalanceArgs {
     throttle: Option<i64>,
 }
 
-/// Show the brokers with what they have, spread that evenly, or move everything off one of them
+/// List the brokers, balance partitions across them, or decommission or replace one
 #[derive(Debug, Clone, Args)]
 #[command(group = ArgGroup::new("action").required(true).args(["list", "balance", "decommission", "replace"]))]
 #[command(group = ArgGroup::new("moving").args(["balance", "decommission", "replace"]))]
@@ -57,10 +57,10 @@ pub struct BrokersArgs {
     /// Show how partitions would be spread evenly over the brokers, and how many bytes that copies
     #[arg(long)]
     balance: bool,
-    /// Spread them so, with --balance
+    /// Run the reassignment, with --balance
     #[arg(long, requires = "balance")]
     execute: bool,
-    /// Move all replicas of a broker to the others, and say when it may be switched off
+    /// Move all replicas of a broker to the others, and say when it may be shut down
     #[arg(long, value_name = "ID")]
     decommission: Option<i32>,
     /// Move all replicas of a broker to the one that takes its place

@@ -50,7 +50,7 @@ pub struct ConsoleConsumerArgs {
     #[arg(long, requires = "partition", allow_hyphen_values = true, value_parser = parse_offset)]
     offset: Option<Start>,
     /// Begin with the first record there is, not with the next one that comes; a group goes on from
-    /// where it has come to
+    /// its committed offsets
     #[arg(long, conflicts_with = "offset")]
     from_beginning: bool,
     /// Stop after so many records

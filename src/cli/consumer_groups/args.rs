@@ -18,17 +18,17 @@ pub struct ConsumerGroupsArgs {
     /// List the groups
     #[arg(long)]
     pub(super) list: bool,
-    /// Show what a group reads, how far it has come, and who its members are
+    /// Show a group's partitions, offsets, lag and members
     #[arg(long)]
     pub(super) describe: bool,
     /// Delete groups that have no members
     #[arg(long)]
     pub(super) delete: bool,
-    /// Let a group that has no members begin elsewhere; shows the new offsets, and with --execute
+    /// Reset the offsets of a group that has no members; shows the new offsets, and with --execute
     /// commits them
     #[arg(long)]
     pub(super) reset_offsets: bool,
-    /// Forget a group's offsets of the topics in --topic
+    /// Delete a group's offsets of the topics in --topic
     #[arg(long)]
     pub(super) delete_offsets: bool,
     /// Say whether this is a regular expression that a group may subscribe with
@@ -60,7 +60,7 @@ pub struct ConsumerGroupsArgs {
     /// Show types, or only groups of these types, with --list
     #[arg(long = "type", value_name = "TYPES", num_args = 0..=1, default_missing_value = "")]
     pub(super) group_type: Option<String>,
-    /// Show the group's last rebalances and why they came, with --describe
+    /// Show the group's last rebalances and their causes, with --describe
     #[arg(long)]
     pub(super) history: bool,
     /// Show more, with --describe

@@ -34,7 +34,7 @@ pub struct HealthArgs {
     /// Ask broker 1 of the 'ottla dev' that has this --data-dir
     #[arg(long, value_name = "DIR", conflicts_with_all = ["url", "security"])]
     data_dir: Option<PathBuf>,
-    /// List what stands open in the cluster instead; exit status 1 if anything does
+    /// List the cluster's security problems instead; exit status 1 if there are any
     #[arg(long)]
     security: bool,
     #[command(flatten)]

@@ -23,7 +23,7 @@ use ottla_types::{DirectoryId, NodeId, Offset, TimestampMs};
 /// The name under which the cluster knows this tool.
 const CLIENT: &str = "ottla-metadata-quorum";
 
-/// Describe the metadata quorum, change its voters, or bring a lost majority back
+/// Describe the metadata quorum, change its voters, or recover a lost quorum
 #[derive(Debug, Clone, Args)]
 pub struct MetadataQuorumArgs {
     #[command(flatten)]
@@ -48,7 +48,7 @@ enum Action {
         #[arg(long)]
         human_readable: bool,
     },
-    /// Give a controller that has joined the cluster a vote; --command-config may be its server.properties
+    /// Add a controller that has joined the cluster to the quorum's voters; --command-config may be its server.properties
     AddController {
         /// The controller, if no server.properties says it
         #[arg(long, short = 'i', value_name = "ID")]
@@ -57,7 +57,7 @@ enum Action {
         #[arg(long)]
         dry_run: bool,
     },
-    /// Take a controller's vote away
+    /// Remove a controller from the quorum's voters
     RemoveController {
         /// The controller
         #[arg(long, short = 'i', value_name = "ID")]

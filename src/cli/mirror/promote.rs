@@ -25,7 +25,7 @@ const COMPLETION: Duration = Duration::from_secs(60);
 
 /// Make mirrored topics writable here, once the producers at the source have stopped and everything has arrived
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "A promotion cannot be taken back.\n\n\
+#[command(after_help = "A promotion cannot be undone.\n\n\
     Examples:\n  \
     ottla mirror promote --dry-run\n  \
     ottla mirror promote --topic 'shop.*' --timeout 300\n  \

@@ -27,16 +27,16 @@ pub struct ShareGroupsArgs {
     /// List the share groups
     #[arg(long)]
     list: bool,
-    /// Show how far a group has come, and who its members are
+    /// Show a group's offsets, lag and members
     #[arg(long)]
     describe: bool,
     /// Delete groups that have no members
     #[arg(long)]
     delete: bool,
-    /// Let a group that has no members begin elsewhere, with --dry-run or --execute
+    /// Reset the offsets of a group that has no members, with --dry-run or --execute
     #[arg(long)]
     reset_offsets: bool,
-    /// Let a group that has no members forget the topics in --topic
+    /// Delete the offsets of the topics in --topic, for a group that has no members
     #[arg(long)]
     delete_offsets: bool,
     /// Make delayed records of --topic due now: one with --offset, those that --search finds, or --all-delayed

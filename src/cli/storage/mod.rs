@@ -56,7 +56,7 @@ enum Action {
     /// Choose a new cluster's id and first users; a node starts without this too
     #[command(args_override_self = true)]
     Format(FormatArgs),
-    /// Show whose this node's directories are
+    /// Show which cluster and node the directories belong to
     Info(NodeArgs),
     /// Copy this node's data into a folder; run it on every node, then again with --paused while all are paused
     ///

@@ -22,16 +22,16 @@ pub struct StreamsGroupsArgs {
     /// List the streams groups
     #[arg(long)]
     list: bool,
-    /// Show how far a group has come, who runs its tasks, and what keeps it from working
+    /// Show a group's offsets, lag, members, tasks and problems
     #[arg(long)]
     describe: bool,
     /// Delete groups that have no members
     #[arg(long)]
     delete: bool,
-    /// Let groups that have no members begin elsewhere, with --dry-run or --execute
+    /// Reset the offsets of groups that have no members, with --dry-run or --execute
     #[arg(long)]
     reset_offsets: bool,
-    /// Forget a group's offsets of input topics
+    /// Delete a group's offsets of input topics
     #[arg(long)]
     delete_offsets: bool,
 
@@ -60,7 +60,7 @@ pub struct StreamsGroupsArgs {
     /// Show the sources, processors and sinks of the application, with --describe
     #[arg(long)]
     topology: bool,
-    /// Show the group's last rebalances and why they came, with --describe
+    /// Show the group's last rebalances and their causes, with --describe
     #[arg(long)]
     history: bool,
     /// Show more, with --describe

@@ -25,7 +25,7 @@ use hanging::FindHangingArgs;
 use table::table;
 use waiting::WaitingArgs;
 
-/// Show what transactions are open, and end those that hang
+/// List and describe transactions, and abort hanging ones
 #[derive(Debug, Clone, Args)]
 pub struct TransactionsArgs {
     #[command(flatten)]
@@ -44,14 +44,14 @@ enum Action {
     Describe(DescribeArgs),
     /// Show the producers that a partition remembers
     DescribeProducers(DescribeProducersArgs),
-    /// Find transactions that nobody will end any more
+    /// Find hanging transactions, which no coordinator will end
     FindHanging(FindHangingArgs),
     /// Abort a transaction in one partition, past its coordinator
     Abort(AbortArgs),
     /// Abort the open transaction of a transactional id, and fence its producer
     #[command(name = "forceTerminateTransaction")]
     ForceTerminate(ForceTerminateArgs),
-    /// Show which transactions readers of committed records wait for
+    /// Show which transactions read_committed consumers wait for
     Waiting(WaitingArgs),
     /// Show the last aborted transactions and fenced producers, and why
     Timeline(TimelineArgs),
