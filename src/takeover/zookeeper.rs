@@ -30,7 +30,8 @@ const UNREACHED_EPOCH: LeaderEpoch = LeaderEpoch(1 << 20);
 /// Topics that are compacted wherever they exist.
 const COMPACTED: [&str; 3] = [CONSUMER_OFFSETS, TRANSACTION_STATE, "_schemas"];
 
-const NOTE: &str = "these directories are from ZooKeeper's time: the topics' configurations, ACLs, users and quotas lie in ZooKeeper, and are not migrated. So that no default deletes \
+const NOTE: &str = "these directories are from ZooKeeper's time: the topics' configurations, \
+    ACLs, users and quotas lie in ZooKeeper, and are not migrated. So that no default deletes \
     records, the topics have retention.ms=-1 and retention.bytes=-1; set their own values again \
     with `ottla configs --alter --topic NAME`";
 

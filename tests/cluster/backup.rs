@@ -294,7 +294,9 @@ fn group_skips_and_repeats_nothing_after_a_backup_under_load_is_restored() {
     }
     for node in &restored.nodes {
         let logged = node.log_output();
-        assert!(!logged.contains("damaged") && !logged.contains("set aside"), "{logged}");
+        for word in ["corrupt", "damaged", "set aside"] {
+            assert!(!logged.contains(word), "{logged}");
+        }
     }
 
     let billing = Billing::start(&restored.client());

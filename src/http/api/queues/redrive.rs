@@ -110,7 +110,7 @@ impl NewRedrive {
             (None, None, true) => (Extent::all(), LetterFilter::default()),
             _ => {
                 return Err(ApiError::invalid(
-                    "say one of: 'letter', a search without page and limit, all",
+                    "say one of: a dead letter, a search without page and limit, all",
                 ));
             }
         };
