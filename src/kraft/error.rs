@@ -11,7 +11,7 @@ pub enum KraftError {
     #[error("{file} cannot be read: {reason}")]
     Unreadable { file: String, reason: String },
     /// A snapshot is not whole, or the log is damaged before its end.
-    #[error("{file} is damaged at byte {position}: {reason}. {RESTORE}")]
+    #[error("{file} is corrupt at byte {position}: {reason}. {RESTORE}")]
     Damaged { file: String, position: u64, reason: String },
     /// A snapshot or a segment is gone.
     #[error(
@@ -46,7 +46,7 @@ pub enum KraftError {
     )]
     Migrating,
     /// A topic cannot come along as it is, and going on without it would lose records.
-    #[error("topic {topic} cannot come along: {reason}. Change or delete it in Kafka first")]
+    #[error("topic {topic} cannot be migrated: {reason}. Change or delete it in Kafka first")]
     Topic { topic: String, reason: String },
     /// An image cannot be written as a snapshot with these options.
     #[error("no snapshot for Kafka can be written: {0}")]

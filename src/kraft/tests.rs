@@ -196,14 +196,14 @@ fn damage_and_missing_files_are_refused() {
         folder.get_mut(name).unwrap()
     }
     let cases: [(Harm, &str); 10] = [
-        (|it| file(it, NEWEST_SNAPSHOT)[3000] ^= 1, "checkpoint is damaged at byte 269"),
+        (|it| file(it, NEWEST_SNAPSHOT)[3000] ^= 1, "checkpoint is corrupt at byte 269"),
         (|it| file(it, NEWEST_SNAPSHOT).truncate(269 + 6475), "ends before its footer"),
         (|it| drop(file(it, NEWEST_SNAPSHOT).drain(..269)), "has no header"),
         (|it| file(it, NEWEST_SNAPSHOT).clear(), "ends before its footer"),
-        (|it| file(it, LAST_SEGMENT)[65] ^= 1, "222.log is damaged at byte 0: the checksum"),
-        (|it| file(it, LAST_SEGMENT)[9] ^= 1, "222.log is damaged at byte 0"),
+        (|it| file(it, LAST_SEGMENT)[65] ^= 1, "222.log is corrupt at byte 0: the checksum"),
+        (|it| file(it, LAST_SEGMENT)[9] ^= 1, "222.log is corrupt at byte 0"),
         (|it| file(it, LAST_SEGMENT)[7] ^= 2, "where 222 is due"),
-        (|it| file(it, MIDDLE_SEGMENT).truncate(5690), "159.log is damaged"),
+        (|it| file(it, MIDDLE_SEGMENT).truncate(5690), "159.log is corrupt"),
         (|it| drop(it.remove(MIDDLE_SEGMENT)), "missing: nothing has the metadata from offset 205"),
         (|it| it.retain(|name, _| name.ends_with("9.log")), "from offset 0 to"),
     ];
@@ -321,12 +321,12 @@ fn what_cannot_be_taken_over_is_refused_with_its_mend() {
         (tiered("true"), "tiered storage, which is on for t."),
         (migration(1), "migration from ZooKeeper is under way"),
         (migration(2), "migration from ZooKeeper is under way"),
-        (config(2, "t", "cleanup.policy", "keep"), "topic t cannot come along"),
+        (config(2, "t", "cleanup.policy", "keep"), "topic t cannot be migrated"),
         (topic("../up"), "Topic name is invalid"),
         (change(|it| it.partition_id = 4), "changes t-4, which does not exist"),
         (change(|it| it.replicas = Some(vec![])), "partition 0 has no replicas"),
         (KafkaRecord::EndTransaction(Default::default()), "none is open"),
-        (KafkaRecord::AccessControlEntry(Default::default()), "access rule of an unknown kind"),
+        (KafkaRecord::AccessControlEntry(Default::default()), "ACL of an unknown kind"),
     ] {
         let error = replayed(&[record]).unwrap_err().to_string();
         assert!(error.contains(expected), "{expected}: {error}");

@@ -166,7 +166,7 @@ fn standstill(
     }
     if let Some(error) = state.paging_error {
         return Some(format!(
-            "The share coordinator does not give out the next sleepers ({}). See whether \
+            "The share coordinator does not give out the next delayed records ({}). See whether \
              __share_group_state has its leaders, and what their logs say.",
             error.name()
         ));
@@ -224,7 +224,7 @@ fn crowded(queue: &ShareQueue, crowding: Crowding, settings: &ShareSettings) -> 
     Some(match crowding {
         Crowding::TooManyInBackoff => format!(
             "{MAX_HOLDING_KEYS} or more records are in back-off and hold their keys, so no further record is \
-             taken up. Mend what makes them fail, and wake them; or cancel them."
+             taken up. Fix what makes them fail, and wake them; or cancel them."
         ),
         Crowding::WaitingForKeys => {
             let (records, first) = hottest.map(|it| (it.records, it.first_offset))?;

@@ -109,14 +109,14 @@ pub enum ToKafkaError {
         "share groups have records that wait for a delay, a back-off or their key, and Kafka would take \
          them for done: {0}. Start Ottla again, after --cancel on the nodes that are prepared. Stop the \
          producers, and let the workers finish these records: `ottla share-groups --group GROUP --topic \
-         TOPIC --wake --all-sleepers --execute` makes them due now, and --cancel in place of --wake drops \
+         TOPIC --wake --all-delayed --execute` makes them due now, and --cancel in place of --wake drops \
          them"
     )]
     Sleepers(String),
     #[error(
         "__share_group_state-{partition} of node {node} cannot be read, so it may have delayed records that \
          Kafka would take for done: {reason}. Start Ottla again, after --cancel on the nodes that are \
-         prepared, and have it mended with `ottla log-dirs --verify`"
+         prepared, and have it repaired with `ottla log-dirs --verify`"
     )]
     SleepersUnknown { node: NodeId, partition: PartitionId, reason: String },
     #[error(transparent)]

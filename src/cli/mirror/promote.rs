@@ -25,7 +25,7 @@ const COMPLETION: Duration = Duration::from_secs(60);
 
 /// Make mirrored topics writable here, once the producers at the source have stopped and everything has arrived
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "A promotion cannot be taken back.\n\n\
+#[command(after_help = "A promotion cannot be undone.\n\n\
     Examples:\n  \
     ottla mirror promote --dry-run\n  \
     ottla mirror promote --topic 'shop.*' --timeout 300\n  \
@@ -188,7 +188,7 @@ fn text(report: &PromotionReport, args: &PromoteArgs) -> String {
         }
         PromotionProgress::Waiting => {
             let advice = match report.missing.iter().any(|missing| missing.is_lasting) {
-                true => "Waiting does not mend all of this.",
+                true => "Waiting does not fix all of this.",
                 false => "Stop the producers at the source, see that it can be reached, and run this again.",
             };
             let missing = missing("Missing", report);

@@ -22,7 +22,7 @@ use ottla_types::{Offset, PartitionId, TopicPartition};
 /// The interval between looks, with `--wait`.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Show how far each topic and group is, what is not taken along, and what is wrong
+/// Show how far each topic and group is, what is not migrated, and what is wrong
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:\n  \
     ottla mirror status --topic orders --partitions\n  \
@@ -148,7 +148,7 @@ fn text(view: &MirrorsView) -> String {
                 + &topics(&own)
                 + &partitions(&own)
                 + &groups(source)
-                + &list("Not taken along", &source.not_taken_along)
+                + &list("Not migrated", &source.not_taken_along)
                 + &list("The last promotion was given up", &source.promotion_given_up),
         );
     }
@@ -292,7 +292,7 @@ mod tests {
     #[test]
     fn status_shows_topics_groups_and_what_is_not_taken_along() {
         let mut status = mirroring(&[(10, 25), (7, 9)]);
-        status.sources[0].not_taken_along.push("3 access rules".to_owned());
+        status.sources[0].not_taken_along.push("3 ACLs".to_owned());
         status.sources[0].groups.push(GroupStatus {
             group_id: "bill\x1bing".to_owned(),
             state: GroupState::Behind,
@@ -307,7 +307,7 @@ mod tests {
              orders          mirroring  2          17             1.5\n\n\
              GROUP           OFFSETS    PARTITIONS ACTIVE-AT-SOURCE\n\
              bill\u{fffd}ing        behind     2          yes\n\n\
-             Not taken along:\n  - 3 access rules\n"
+             Not migrated:\n  - 3 ACLs\n"
         );
     }
 

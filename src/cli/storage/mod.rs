@@ -44,7 +44,7 @@ use ottla_types::Random;
 use ottla_types::ids::{uuid_from_base64, uuid_to_base64};
 use ottla_types::random::SystemRandom;
 
-/// Format a node's directories, back them up, give them to Kafka, or make a copied cluster one of its own
+/// Format a node's directories, back them up, roll them back to Kafka, or give a copied cluster a new id
 #[derive(Debug, Clone, Args)]
 pub struct StorageArgs {
     #[command(subcommand)]
@@ -59,7 +59,7 @@ enum Action {
     /// Choose a new cluster's id and first users; a node starts without this too
     #[command(args_override_self = true)]
     Format(FormatArgs),
-    /// Show whose this node's directories are
+    /// Show which cluster and node the directories belong to
     Info(NodeArgs),
     /// Copy this node's data into a folder; run it on every node, then again with --paused while all are paused
     ///
@@ -86,7 +86,7 @@ enum Action {
         #[arg(long, short = 't', value_name = "ID")]
         cluster_id: Option<String>,
     },
-    /// Make the directories of stopped nodes Kafka's, with all that they hold
+    /// Roll back to Kafka: convert the directories of stopped nodes, with all their data
     ///
     /// Where one machine sees the disks of all nodes, give --config once for each. Otherwise run this on every node
     /// with --write-report, and then on every node with --report and the reports of all. If it is interrupted, run it

@@ -45,7 +45,7 @@ export function show(main, _place, signal) {
       topics.set(mirrors.topics);
       groupPart.hidden = known.length === 0;
       groups.set(known);
-      draw(staying, left.length > 0 && [h('h2', null, 'Not taken along'),
+      draw(staying, left.length > 0 && [h('h2', null, 'Not migrated'),
         h('ul.sentences', null, left.map((sentence) => h('li', null, sentence)))]);
     },
   });
@@ -121,7 +121,7 @@ function groupTable(signal) {
 function stop(source, done) {
   ask({
     title: 'Stop this mirror?', action: 'Stop', danger: true,
-    fields: [h('p', null, `This cluster forgets ${source.bootstrap_servers} and how to sign in there. Offsets of groups are no longer `
+    fields: [h('p', null, `This cluster forgets ${source.bootstrap_servers} and its credentials. Offsets of groups are no longer `
       + 'copied, and the records can no longer be verified. The topics stay, on both sides.')],
     submit: async () => {
       await remove(['mirrors', 'sources', source.cluster_id]);
