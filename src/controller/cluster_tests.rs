@@ -554,6 +554,21 @@ fn remove(node_id: NodeId, directory_id: DirectoryId) -> QuorumChange {
     QuorumChange::RemoveVoter { node_id, directory_id }
 }
 
+/// The simulation's clock moves only while tasks wait, so a loop without a pause would never reach the deadline.
+#[tokio::test]
+async fn change_that_is_put_off_just_before_its_deadline_is_not_repeated_in_a_busy_loop() {
+    let mut cluster = Cluster::new(1);
+    cluster.start_all().await;
+    let controller = cluster.controller(cluster.active().await);
+    let change = add(NodeId(4), Node::fresh().directory.directory_id());
+    let deadline = controller.clock.monotonic().plus(Duration::from_micros(1_200));
+    let at_once = futures::FutureExt::now_or_never(controller.change_quorum(change, deadline));
+    // On a busy machine the deadline may pass before the first attempt.
+    let too_late = Err(ErrorCode::RequestTimedOut.into());
+    assert!(at_once.as_ref().is_none_or(|it| *it == too_late), "{at_once:?}");
+    cluster.stop().await;
+}
+
 /// All three first controllers are replaced, one after another, while the cluster works.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_controller_can_be_replaced_by_another_machine() {

@@ -261,6 +261,9 @@ impl Controller {
                     if refusal.code == ErrorCode::RequestTimedOut =>
                 {
                     last = refusal;
+                    // With under a millisecond left the leader answers at once.
+                    let remaining = deadline.since(self.clock.monotonic());
+                    tokio::time::sleep(RETRY_PAUSE.min(remaining)).await;
                 }
                 Ok(PeerResponse::ChangeQuorum(result)) => return result,
                 Ok(_) => return Err(ErrorCode::UnknownServerError.into()),
