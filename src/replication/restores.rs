@@ -7,7 +7,7 @@ use tokio::sync::{Mutex, mpsc, oneshot};
 
 use super::partition::Partition;
 use ottla_log::RemoteStart;
-use ottla_types::{LeaderEpoch, NodeId};
+use ottla_types::{LeaderEpoch, NodeId, Offset};
 
 /// A follower that waits for its new start. If this is dropped, it asks its leader again after a pause.
 #[derive(Debug)]
@@ -15,6 +15,8 @@ pub struct Restore {
     pub partition: Arc<Partition>,
     pub leader: NodeId,
     pub leader_epoch: LeaderEpoch,
+    /// Set if the follower truncates to this offset among its own remote records, and needs the producers there.
+    pub truncation: Option<Offset>,
     found: oneshot::Sender<RemoteStart>,
 }
 
@@ -52,9 +54,11 @@ impl Restores {
         partition: &Arc<Partition>,
         leader: NodeId,
         leader_epoch: LeaderEpoch,
+        truncation: Option<Offset>,
     ) -> Option<RemoteStart> {
         let (found, start) = oneshot::channel();
-        let restore = Restore { partition: Arc::clone(partition), leader, leader_epoch, found };
+        let restore =
+            Restore { partition: Arc::clone(partition), leader, leader_epoch, truncation, found };
         let finding = async {
             self.sender.send(restore).await.ok()?;
             start.await.ok()

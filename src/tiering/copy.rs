@@ -6,10 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::claim::{Claim, Setback};
-use super::download::Download;
-use super::reader::{ObjectError, read_producers};
-use ottla_log::{CheckedChunk, ObjectWriter, ProducerSnapshot, UploadCandidate, WrittenObject};
-use ottla_remote_store::{Bucket, StoreError};
+use super::producers::{ProducerReader, ProducerSources};
+use ottla_log::{ObjectWriter, ProducerSnapshot, UploadCandidate, WrittenObject};
+use ottla_remote_store::Bucket;
 use ottla_storage::offload_bulk;
 use ottla_types::Offset;
 use ottla_types::remote::{RemoteChange, RemoteSegment, RemoteSegmentId, RemoteSegmentState};
@@ -101,59 +100,29 @@ impl Copier {
         if let Some((_, producers)) = self.producers.as_ref().filter(|(end, _)| *end == offset) {
             return Ok(Some(producers.clone()));
         }
-        match read_producers_at(claim, offset).await {
-            Ok(producers) => Ok(producers),
-            Err(ObjectError::Store(
-                error @ (StoreError::Unavailable(_) | StoreError::NoBucket(_)),
-            )) => Err(failed(error)),
-            Err(error) => {
+        let mut sources = ProducerSources::at(offset);
+        while let Some(object) = sources.wanted().and_then(|it| claim.view.segment_at(it)) {
+            sources.add(object.segment);
+        }
+        if sources.is_empty() {
+            return Ok(None);
+        }
+        let reader = ProducerReader {
+            bucket: &claim.context.parts.bucket,
+            offload: &*claim.context.parts.offload,
+            partition: claim.view.partition(),
+            log: claim.partition.log(),
+            is_same_log: true,
+        };
+        match reader.read(&sources).await {
+            Ok(producers) => Ok(Some(producers)),
+            Err(error) if error.is_lost() => {
                 tracing::warn!(partition = %claim.view.name(), %error, "an object before offset {offset} cannot be read: the next one knows fewer producers");
                 Ok(None)
             }
+            Err(unreadable) => Err(failed(unreadable.error)),
         }
     }
-}
-
-/// Reads the producers at `offset` from the store. After an unclean election the log may leave an object in its middle,
-/// and that object's footer describes another log. The footer before it counts then, with the batches since.
-async fn read_producers_at(
-    claim: &Claim,
-    offset: Offset,
-) -> Result<Option<ProducerSnapshot>, ObjectError> {
-    let (parts, partition) = (&claim.context.parts, claim.view.partition());
-    let (mut left_early, mut at) = (Vec::new(), offset);
-    let mut producers = loop {
-        match claim.view.segment_at(at.plus(-1)).filter(|it| it.until == at) {
-            Some(whole) if whole.segment.next_offset == at => {
-                break read_producers(&parts.bucket, partition, &whole.segment).await?;
-            }
-            Some(object) if object.segment.start_offset < at => {
-                ottla_types::reached!("tiering: producers are read from a superseded object");
-                at = object.segment.start_offset;
-                left_early.push(object);
-            }
-            None if at == Offset::ZERO && !left_early.is_empty() => {
-                break ProducerSnapshot::default();
-            }
-            Some(_) | None => return Ok(None),
-        }
-    };
-    for object in left_early.iter().rev() {
-        let download = Download { bucket: &parts.bucket, partition, segment: &object.segment };
-        let footer = download.footer().await?;
-        for chunk in footer.index.chunks.iter().filter(|it| it.offsets.start < object.until) {
-            let bytes = download.section(chunk.batches, None).await?;
-            let (log, chunk) = (claim.partition.log(), chunk.clone());
-            let offsets = object.segment.start_offset..object.until;
-            let apply = move || {
-                let checked = CheckedChunk::new(&chunk, bytes.clone());
-                checked.map(|_| log.producers_after(producers, &bytes, &offsets))
-            };
-            let Ok(applied) = offload_bulk(&*parts.offload, apply).await else { return Ok(None) };
-            producers = applied?;
-        }
-    }
-    Ok(Some(producers))
 }
 
 /// The segment that is to be copied now.

@@ -12,6 +12,7 @@
 //! Reading:
 //! - `reader`: finds a partition's records in its objects; `cache`: keeps chunks of objects on the disk
 //! - `download`: reads an object's footer and sections; `verify`: checks every checksum of an object
+//! - `producers`: reads the producers at an offset from the objects before it
 //!
 //! Others:
 //! - `owner`: holds deletions back while a copy of the cluster uses the same folder
@@ -66,6 +67,7 @@ mod leader;
 pub mod metadata_client;
 mod owner;
 mod partitions;
+mod producers;
 pub mod reader;
 mod seen;
 mod sweep;

@@ -12,35 +12,19 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use super::cache::{ChunkCache, Hit, LoadError, Miss, ObjectSource, Requester};
-use super::download::Download;
 pub use super::download::ObjectError;
 use super::view::{Readable, RemoteView, Work};
-use ottla_log::{
-    ChunkIndex, FoundByTime, Log, ProducerSnapshot, ReadError, RemoteChunk, RemoteReads, Segment,
-};
-use ottla_remote_store::{Bucket, StoreError};
+use ottla_log::{ChunkIndex, FoundByTime, Log, ReadError, RemoteChunk, RemoteReads, Segment};
+use ottla_remote_store::StoreError;
 use ottla_replication::Partition;
 use ottla_storage::offload_bulk;
 use ottla_types::remote::RemoteSegment;
-use ottla_types::{LeaderEpoch, Monotonic, Offset, TimestampMs, TopicIdPartition, watch};
+use ottla_types::{LeaderEpoch, Monotonic, Offset, TimestampMs, watch};
 
 /// The chunks that are loaded ahead of a reader that has come from the chunk before. Any other reader gets one.
 const CHUNKS_AHEAD: usize = 4;
 /// A reader that waits repeats its request so often: the cache drops requests if it has too many.
 const REPEAT_REQUEST: Duration = Duration::from_secs(1);
-
-/// Reads the producers at the end of an object.
-pub(crate) async fn read_producers(
-    bucket: &Bucket,
-    partition: TopicIdPartition,
-    segment: &RemoteSegment,
-) -> Result<ProducerSnapshot, ObjectError> {
-    let download = Download { bucket, partition, segment };
-    let footer = download.footer().await?;
-    let section = footer.index.producers;
-    let bytes = download.section(section, footer.section(section)).await?;
-    Ok(footer.index.decode_producers(&bytes)?)
-}
 
 /// What the reader needs of a [`Partition`].
 pub(super) trait Replica: Send + Sync {
@@ -383,6 +367,7 @@ mod tests {
 
     use super::*;
     use crate::cache::tests::Bench;
+    use crate::producers::read_producers;
     use crate::verify::verify_object;
     use ottla_log::ReadMode;
     use ottla_log::testing::objects::Sample;

@@ -91,7 +91,13 @@ impl RemoteParts<'_> {
         tasks.spawn(cache.run());
         tasks.spawn(Arc::clone(&tiering).run(Arc::clone(&coordinator)));
         let leaders = connections("remote-follower");
-        tasks.spawn(follower::run(Arc::clone(replicas), Arc::clone(bucket), leaders, live.clone()));
+        tasks.spawn(follower::run(
+            Arc::clone(replicas),
+            Arc::clone(bucket),
+            leaders,
+            live.clone(),
+            Arc::clone(&seams.offload),
+        ));
         RemoteServices { coordinator, tiering: Some(tiering) }
     }
 }

@@ -8,8 +8,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::error::ReadError;
-use crate::known::applied::note_stored;
+use crate::known::applied::{note_producer, note_stored};
 use crate::known::producers::Producers;
+use crate::known::transactions::Transactions;
 use crate::object::candidate::UploadCandidate;
 use crate::object::footer::{
     ObjectChunkEntry, ObjectIndexEntry, encode_aborted, encode_index, encode_producers,
@@ -21,7 +22,7 @@ use crate::segment::scan::misplaced;
 use crate::stored::format::EpochEntry;
 use ottla_record::{Batch, BatchSpan, batches};
 use ottla_types::remote::RemoteSegmentId;
-use ottla_types::{Offset, TimestampMs};
+use ottla_types::{Offset, ProducerId, TimestampMs};
 
 /// The most bytes in a chunk, unless one batch has more. Each costs a request when it is read back.
 const CHUNK_BYTES: usize = 4 << 20;
@@ -297,8 +298,19 @@ impl Log {
         let now = self.shared.clock.wall();
         for batch in batches(chunk).flatten().filter(|it| offsets.contains(&it.header.base_offset))
         {
-            note_stored(&mut producers, &batch.header, &batch.bytes, now);
+            // Seen now, as by a follower's append: the timestamps of a backfill would expire the producer at once.
+            if batch.header.producer_id != ProducerId::NONE {
+                let transactions = &mut Transactions::default();
+                note_producer(&mut producers, transactions, &batch.header, &batch.bytes, now);
+            }
         }
+        ProducerSnapshot { states: producers.states().clone(), forgotten: producers.forgotten() }
+    }
+
+    /// The producers at `offset`, below the local start, as far as this log remembers them. None has an open
+    /// transaction. Blocks.
+    pub fn remembered_producers(&self, offset: Offset) -> ProducerSnapshot {
+        let producers = self.producers_at_remote(&self.writer.lock().producers, offset);
         ProducerSnapshot { states: producers.states().clone(), forgotten: producers.forgotten() }
     }
 }

@@ -111,8 +111,15 @@ impl DiskWork {
     pub(super) fn cut(&mut self, peers: &Arc<Peers>, partition: &Arc<Partition>, cut: Cut) {
         let (peers, partition) = (Arc::clone(peers), Arc::clone(partition));
         self.hold(partition.topic_partition().clone(), async move {
+            let mut state = None;
+            if let Some((offset, followed)) =
+                partition.among_remote(cut).zip(partition.followed_log())
+            {
+                let (leader, epoch) = (followed.leader, followed.leader_epoch);
+                state = peers.restores.find_start(&partition, leader, epoch, Some(offset)).await;
+            }
             let _turn = peers.trims.acquire().await;
-            partition.cut(cut).await;
+            partition.cut(cut, state).await;
         });
     }
 
@@ -121,7 +128,7 @@ impl DiskWork {
         let (peers, partition) = (Arc::clone(peers), Arc::clone(&fetch.partition));
         let leader_epoch = fetch.params.leader_epoch;
         self.hold(partition.topic_partition().clone(), async move {
-            let start = peers.restores.find_start(&partition, leader, leader_epoch).await;
+            let start = peers.restores.find_start(&partition, leader, leader_epoch, None).await;
             let _turn = peers.trims.acquire().await;
             partition.restore(leader_epoch, start).await;
         });

@@ -113,6 +113,7 @@ pub struct FollowerState {
     /// That of the last response.
     leader_high_watermark: Option<Offset>,
     has_caught_up: bool,
+    has_diverged: bool,
     /// True if it is in the ISR, the ELR or the last known ELR.
     pub(crate) is_eligible: bool,
     has_cut_empty_epochs: bool,
@@ -132,6 +133,7 @@ impl FollowerState {
             not_before: Monotonic::default(),
             leader_high_watermark: None,
             has_caught_up: false,
+            has_diverged: false,
             is_eligible: false,
             has_cut_empty_epochs: false,
             is_forked: false,
@@ -168,6 +170,11 @@ impl FollowerState {
     /// True if the last fetch may have made the leader's high watermark wait for this replica (rule `watermark`).
     pub(crate) fn has_caught_up(&self) -> bool {
         self.has_caught_up
+    }
+
+    /// True while the log has records that the leader lacks, and their truncation is still to succeed.
+    pub(crate) fn has_diverged(&self) -> bool {
+        self.has_diverged
     }
 
     /// True once the leader has answered without a divergence.
@@ -236,7 +243,7 @@ impl FollowerState {
                 self.cut(truncation_point(leader_end, ours, log.end), log)
             }
             (ErrorCode::None, None) => {
-                self.failures = 0;
+                (self.failures, self.has_diverged) = (0, false);
                 let before = self.leader_high_watermark.replace(response.high_watermark);
                 // A high watermark that waits for this replica stands still.
                 let is_awaited = self.has_caught_up && before == Some(response.high_watermark);
@@ -310,7 +317,7 @@ impl FollowerState {
     }
 
     fn cut_at(&mut self, cut: Cut) -> Step {
-        self.phase = Phase::Truncating(cut);
+        (self.phase, self.has_diverged) = (Phase::Truncating(cut), true);
         Step::Truncate(cut)
     }
 
@@ -329,7 +336,7 @@ impl FollowerState {
     /// logs again.
     pub fn truncated(&mut self, cut: Cut) {
         if self.phase == Phase::Truncating(cut) {
-            self.phase = Phase::Fetching;
+            (self.phase, self.has_diverged) = (Phase::Fetching, false);
         }
     }
 

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use super::{Partition, Role};
 use crate::follower::{Cut, FetchParams, FollowerFetchResponse, FollowerState, LogView, Step};
 use crate::throttle::Side;
-use ottla_log::{AppendError, EpochFingerprint, Log, TruncateError};
+use ottla_log::{AppendError, EpochFingerprint, Log, RemoteStart, TruncateError};
 use ottla_meters::Flow;
 use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
@@ -283,13 +283,18 @@ impl Partition {
         }
     }
 
-    /// Truncates the log, if that is still wanted.
-    pub(crate) async fn cut(self: &Arc<Self>, cut: Cut) {
+    /// Truncates the log, if that is still wanted. Among the remote records it needs the `state` at that offset.
+    /// Without that, the follower asks its leader again after a pause.
+    pub(crate) async fn cut(self: &Arc<Self>, cut: Cut, state: Option<RemoteStart>) {
         let _changing = self.changing.lock().await;
         if self.with_follower(|state, _| state.is_to_make(cut)) != Some(true) {
             return;
         }
-        let made = self.truncate_as_follower(cut).await;
+        if state.is_none() && self.among_remote(cut).is_some() {
+            let now = self.node.clock.monotonic();
+            return self.with_follower(|state, _| state.failed(now)).unwrap_or_default();
+        }
+        let made = self.truncate_as_follower(cut, state).await;
         let now = self.node.clock.monotonic();
         let done = self.with_follower(|state, _| match &made {
             Ok(()) => state.truncated(cut),
@@ -301,7 +306,11 @@ impl Partition {
     }
 
     /// The caller holds the turn to change the role.
-    pub(super) async fn truncate_as_follower(&self, cut: Cut) -> Result<(), TruncateError> {
+    pub(super) async fn truncate_as_follower(
+        &self,
+        cut: Cut,
+        state: Option<RemoteStart>,
+    ) -> Result<(), TruncateError> {
         tracing::debug!(partition = %self.topic_partition, ?cut, "truncates as follower");
         let (Cut::To(offset) | Cut::FullyAndStartAt(offset)) = cut;
         let high_watermark = self.log().high_watermark();
@@ -325,9 +334,17 @@ impl Partition {
                  lost to consumers. `ottla dump-log` reads them from the files that were set aside"
             );
         }
-        match cut {
-            Cut::To(offset) => self.log().truncate_to(offset).await,
-            Cut::FullyAndStartAt(offset) => self.log().truncate_fully_and_start_at(offset).await,
+        // The log may have stopped being tiered meanwhile.
+        let state = state.filter(|it| it.producers.is_some() && self.among_remote(cut).is_some());
+        match (cut, state) {
+            (Cut::To(_), Some(state)) => {
+                let log_start = self.log().log_start_offset();
+                self.log().start_behind_remote(RemoteStart { log_start, ..state }).await
+            }
+            (Cut::To(offset), None) => self.log().truncate_to(offset).await,
+            (Cut::FullyAndStartAt(offset), _) => {
+                self.log().truncate_fully_and_start_at(offset).await
+            }
         }
     }
 

@@ -344,7 +344,8 @@ impl Partition {
         match (&standing.role, reader) {
             (Role::Leader(_), _) => {}
             // Rule `reading`: any replica serves consumers that know racks (KIP-392).
-            (Role::Follower(_), Reader::Consumer { rack: Some(_), .. }) => {}
+            (Role::Follower(state), Reader::Consumer { rack: Some(_), .. })
+                if !state.lock().has_diverged() => {}
             (Role::Offline, _) => return Err(ErrorCode::KafkaStorageError),
             (Role::Waiting | Role::Elected | Role::Follower(_) | Role::Closed, _) => {
                 // A caller with a newer epoch shall wait for this node, not look for another

@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 
 use super::Partition;
 use super::read::{Candidate, ListOffset, ListedOffset, Lookup};
-use crate::follower::FollowerState;
+use crate::follower::{Cut, FollowerState, Phase};
 use crate::waiters::Interest;
 use ottla_log::{FoundByTime, Log, RemoteStart, StorageError};
 use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
@@ -186,10 +186,22 @@ impl Partition {
         Ok(())
     }
 
-    /// Returns once the log no longer has to begin anew for the leader of that epoch.
+    /// The offset of a truncation that keeps some of the remote records, but not all. No local segment shows the producers
+    /// and the open transactions there.
+    pub(crate) fn among_remote(&self, cut: Cut) -> Option<Offset> {
+        let (Cut::To(offset), remote) = (cut, self.remote_offsets()) else { return None };
+        let is_tiered = self.log().config().remote.is_enabled;
+        (is_tiered && remote.start < offset && offset < remote.end).then_some(offset)
+    }
+
+    /// Returns once the log no longer has to begin anew, or to be truncated, for the leader of that epoch.
     pub(crate) async fn until_restore_is_obsolete(self: &Arc<Self>, leader_epoch: LeaderEpoch) {
         let movements = self.movements();
-        while self.is_to_restore(leader_epoch) {
+        let waits = |state: &mut FollowerState, _| {
+            state.leader_epoch() == leader_epoch
+                && matches!(state.phase(), Phase::Restoring | Phase::Truncating(_))
+        };
+        while self.with_follower(waits) == Some(true) {
             movements.next().await;
         }
     }

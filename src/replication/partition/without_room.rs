@@ -62,7 +62,11 @@ impl Partition {
             }
             _ => return,
         };
-        self.truncate_as_follower(cut).await.unwrap_or_else(|error| {
+        // That has to ask remote storage, so it is left to the fetcher. It would free nothing: the segments are set aside.
+        if self.among_remote(cut).is_some() {
+            return;
+        }
+        self.truncate_as_follower(cut, None).await.unwrap_or_else(|error| {
             tracing::error!(partition = %self.topic_partition, %error, "cannot truncate the log");
         });
     }

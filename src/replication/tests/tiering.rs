@@ -10,9 +10,13 @@ use futures::future::{BoxFuture, pending};
 use super::cluster::{Cluster, FUTURE, eventually, orders, settings};
 use super::reading::{consumer, wanted};
 use crate::{FetchSpec, Isolation, ListOffset, ListOffsetCaller, ReplicaOptions, Restore};
-use ottla_log::{FoundByTime, ReadError, RemoteChunk, RemoteReads, RemoteStart};
+use ottla_log::{
+    FoundByTime, ProducerSnapshot, ProducerState, ReadError, RemoteChunk, RemoteReads, RemoteStart,
+};
 use ottla_types::clock::SystemClock;
-use ottla_types::{Clock, ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs};
+use ottla_types::{
+    Clock, ErrorCode, LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TimestampMs,
+};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -119,6 +123,48 @@ async fn rule_tiering_start_from_an_earlier_leader_epoch_is_dropped() {
     begin_at(&cluster, current, 10).await;
     eventually("the local records", || cluster.log_on(3).log_end_offset() == Offset(12)).await;
     assert_eq!(cluster.log_on(3).local_log_start_offset(), Offset(10));
+}
+
+#[tokio::test]
+async fn rule_tiering_truncation_among_remote_records_takes_the_open_transactions_from_the_store() {
+    let mut cluster = tiered().await;
+    cluster.produce(1, 5, -1).await.unwrap();
+    cluster.kill(2).await;
+    cluster.change(Some(1), &[1, 3]);
+    cluster.publish();
+    cluster.produce(1, 5, -1).await.unwrap();
+    tier(&cluster, 3).await;
+    cluster.kill(1).await;
+    cluster.run(2).await;
+    cluster.recover(2);
+
+    // The store does not answer at first.
+    drop(next_restore(&cluster).await);
+    let (restore, log) = (next_restore(&cluster).await, cluster.log_on(3));
+    assert_eq!((restore.truncation, log.log_end_offset()), (Some(Offset(5)), Offset(10)));
+    let nearby =
+        FetchSpec { client_rack: Some("rack-3".into()), ..consumer(wanted(10), Duration::ZERO) };
+    let served = cluster.node(3).replicas.fetch(nearby).await.remove(0);
+    assert_eq!(served.error, ErrorCode::NotLeaderOrFollower, "its records have diverged");
+    let open = ProducerState {
+        epoch: ProducerEpoch(0),
+        batches: [].into(),
+        last_seen: SystemClock::new().wall(),
+        coordinator_epoch: -1,
+        transaction_start: Some(Offset(2)),
+        first_offset: Offset(2),
+    };
+    let states = [(ProducerId(7), open)].into();
+    let state = RemoteStart {
+        log_start: Offset::ZERO,
+        next_offset: Offset(5),
+        epochs: log.epoch_starts(),
+        producers: Some(ProducerSnapshot { states, ..ProducerSnapshot::default() }),
+    };
+    restore.begin_at(async { Some(state) }).await;
+    eventually("the follower to join", || cluster.isr() == [2, 3]).await;
+    assert_eq!((log.log_start_offset(), log.log_end_offset()), (Offset::ZERO, Offset(5)));
+    assert_eq!(log.last_stable_offset(), Offset(2));
 }
 
 #[tokio::test]

@@ -18,6 +18,7 @@ use ottla_config::LiveConfig;
 use ottla_node::connections::BrokerConnections;
 use ottla_remote_store::Bucket;
 use ottla_replication::Replicas;
+use ottla_storage::Offload;
 
 /// Each may hold the producers of an object in memory.
 const RESTORES_AT_A_TIME: usize = 8;
@@ -28,8 +29,9 @@ pub async fn run(
     bucket: Arc<Bucket>,
     connections: BrokerConnections,
     live: LiveConfig,
+    offload: Arc<dyn Offload>,
 ) {
-    let restorer = Restorer::new(&connections, &bucket);
+    let restorer = Restorer::new(&connections, &bucket, &*offload);
     let restoring = async {
         let mut under_way = FuturesUnordered::new();
         loop {

@@ -8,6 +8,7 @@ use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt};
 
 use super::leaders::{check, describe, is_worth_a_warning, requested};
+use crate::claim::id_of;
 use crate::inventory::Readable;
 use crate::seen::Lookout;
 use ottla_node::connections::BrokerConnections;
@@ -203,13 +204,6 @@ impl Followed {
             tracing::warn!(partition = %self.partition.topic_partition(), %error, "local retention has failed");
         }
         notice
-    }
-}
-
-fn id_of(partition: &Partition) -> TopicIdPartition {
-    TopicIdPartition {
-        topic_id: partition.topic_id(),
-        partition: partition.topic_partition().partition,
     }
 }
 

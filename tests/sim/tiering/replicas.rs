@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use ottla_log::Log;
+use ottla_log::{Log, ProducerState};
 use ottla_record::BatchHeader;
 use ottla_replication::Partition;
 use ottla_types::{Offset, ProducerId, TimestampMs};
@@ -63,12 +63,24 @@ pub fn check_start(
 }
 
 /// Checks that a follower which has begun behind the bucket's records knows the leader's epochs and producers.
-/// With `stores_differ`, a leader may have lacked the objects that show a producer after an unclean election.
+/// With `stores_differ`, a leader may have lacked the objects that show a producer.
 pub fn check_restored(ledger: &Ledger, log: &Log, stores_differ: bool) -> Result<(), String> {
-    let (start, local_start) = (ledger.start, log.local_log_start_offset());
-    let epochs = log.epoch_starts();
-    let remote = ledger.select(&epochs, start..local_start)?;
+    let remote = ledger.select(&log.epoch_starts(), ledger.start..log.local_log_start_offset())?;
     ledger.check(ledger.newest_reign(), &remote).map_err(|what| format!("has {what}"))?;
+    check_producers(ledger, log, stores_differ)
+}
+
+/// Checks the producers of a follower that has truncated among its remote records, unless it has to go further back.
+pub fn check_truncated(ledger: &Ledger, log: &Log) -> Result<(), String> {
+    let remote = ledger.select(&log.epoch_starts(), ledger.start..log.local_log_start_offset())?;
+    if ledger.check(ledger.newest_reign(), &remote).is_err() {
+        return Ok(());
+    }
+    check_producers(ledger, log, false)
+}
+
+fn check_producers(ledger: &Ledger, log: &Log, stores_differ: bool) -> Result<(), String> {
+    let (start, epochs) = (ledger.start, log.epoch_starts());
     let states: BTreeMap<_, _> = log.producer_states().into_iter().collect();
     for (producer, last) in last_batches(&ledger.select(&epochs, start..log.log_end_offset())?) {
         let state = states.get(&producer);
@@ -79,7 +91,14 @@ pub fn check_restored(ledger: &Ledger, log: &Log, stores_differ: bool) -> Result
                 && state.transaction_start.is_some() == is_open
                 && (last.is_control() || remembered == Some(last.base_offset))
         });
-        let may_be_unknown = || stores_differ && state.is_none() && ledger.is_past_retries(last);
+        // That leader may remember no more than the producer's later epoch, which refuses a retry too.
+        let is_blank = |state: &ProducerState| {
+            state.epoch > last.producer_epoch
+                && state.batches.is_empty()
+                && state.transaction_start.is_none()
+        };
+        let may_be_unknown =
+            || stores_differ && state.is_none_or(is_blank) && ledger.is_past_retries(last);
         if !is_known && !may_be_unknown() {
             let at = last.base_offset;
             return Err(format!("has {state:?} for producer {producer}, which wrote last at {at}"));

@@ -97,6 +97,12 @@ impl Tiered {
             replicas::check_restored(&self.ledger, &log, moment.plan.strayed().is_some())
                 .map_err(|what| format!("is restored, and {what}"))?;
         }
+        let has_fallen = before.is_some_and(|before| now.local_start < before.local_start);
+        // A follower whose store lacks the leader's objects keeps only the producers that it remembers.
+        if has_fallen && self.ledger.start < now.local_start && moment.plan.strayed().is_none() {
+            replicas::check_truncated(&self.ledger, &log)
+                .map_err(|what| format!("is truncated among its remote records, and {what}"))?;
+        }
         self.replicas.insert(node, now);
         Ok(())
     }

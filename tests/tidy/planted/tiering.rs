@@ -59,8 +59,8 @@ pub const BUGS: &[Bug] = &[
         breaks: "rule tiering: a follower that begins behind an object knows no earlier producer",
         edits: &[(
             "src/tiering/follower/restore.rs",
-            "segment.next_offset, Some(producers))",
-            "segment.next_offset, Some(producers).filter(|_| !PLANTED))",
+            "end, Some(producers))",
+            "end, Some(producers).filter(|_| !PLANTED))",
         )],
     },
     Bug {
