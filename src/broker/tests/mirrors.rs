@@ -18,6 +18,7 @@ use ottla_node::seams::Seams;
 use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use ottla_record::BatchBuilder;
 use ottla_schema::registry::Change;
+use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType as Kind};
 use ottla_types::testing::until;
 use ottla_types::{LeaderEpoch, Offset, TopicPartition};
 
@@ -359,6 +360,51 @@ async fn job_whose_output_is_stuck() -> (Side, Side) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn forced_promotion_leaves_groups_before_the_inputs_whose_results_are_not_here() {
     let (here, source) = job_whose_output_is_stuck().await;
+    here.promote(&Promotion { is_forced: true, ..Default::default() }).await;
+    assert_eq!(here.committed("job").await, Some((1, -1)));
+    assert_eq!(here.committed("new").await, Some((0, -1)), "not left to auto.offset.reset");
+    tokio::join!(biased; here.node.stop(), source.node.stop());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn offsets_wait_for_an_output_that_the_source_has_begun_to_hide() {
+    let acls = "allow.everyone.if.no.acl.found=true\n\
+                authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n";
+    let switch = Arc::<Switch>::default();
+    let (here, source) =
+        tokio::join!(biased; Side::start(&switch, "1", ""), Side::start(&switch, "2", acls));
+    for topic in ["in", "out"] {
+        source.create(topic).await;
+        for _ in 0..2 {
+            source.produce(topic).await.unwrap();
+        }
+    }
+    source.commit("job", "in", 1).await;
+    here.client.start_mirror(&mirror("2:9092", &["*"])).await.unwrap();
+    until("the group", async || here.committed("job").await.filter(|it| it.0 == 1)).await;
+    let deny = Acl {
+        resource_type: Kind::Topic,
+        pattern_type: PatternType::Literal,
+        name: "out".to_owned(),
+        principal: Acl::EVERYBODY.to_owned(),
+        host: Acl::ANY.to_owned(),
+        operation: Operation::All,
+        permission: Permission::Deny,
+    };
+    source.client.create_acls(&[deny]).await.unwrap();
+    until("the topic to be hidden", async || {
+        source.setting("out", "retention.ms").await.is_none().then_some(())
+    })
+    .await;
+    for group in ["job", "new"] {
+        source.commit(group, "in", 2).await;
+    }
+    until("both groups to wait for the output", async || {
+        let status = here.client.mirror_status().await.unwrap();
+        let reasons = status.sources[0].groups.iter().filter_map(|it| it.problem.as_ref());
+        (reasons.filter(|it| it.contains("records of out, which")).count() == 2).then_some(())
+    })
+    .await;
     here.promote(&Promotion { is_forced: true, ..Default::default() }).await;
     assert_eq!(here.committed("job").await, Some((1, -1)));
     assert_eq!(here.committed("new").await, Some((0, -1)), "not left to auto.offset.reset");

@@ -134,6 +134,9 @@ impl MirrorDriver {
             return Ok(());
         }
         let (image, id, is_last) = (self.metadata.image(), &mirror.cluster_id, last.is_some());
+        if is_last {
+            source.list(id).await?.check_coordinators()?;
+        }
         let listed = source.groups().await?;
         self.recall_groups(mirror, groups).await;
         let ids = groups.take_listed(mirror, listed);
@@ -149,6 +152,10 @@ impl MirrorDriver {
         }
         // Only now: the offsets may stand for results in a topic that is new.
         let listing = source.list(id).await?;
+        let mirrored = topics_from(&image, id).into_iter().filter(|(_, it)| it.is_read_only());
+        let names = mirrored.map(|(_, it)| &it.source_topic);
+        let unlisted = Vec::from_iter(names.filter(|it| !listing.topics.contains_key(*it)));
+        let hidden = source.first_hidden(&unlisted).await?;
         let limits_by = |status: &MirrorStatus| {
             let mut limits = limits(&image, id, &listing, status);
             limits.retain(|it, _| last.as_ref().is_none_or(|last| last.topics.contains(&it.topic)));
@@ -172,7 +179,15 @@ impl MirrorDriver {
         let ends = source.ends(&held.awaited(&coming)).await?;
         let status =
             if coming.is_empty() { MirrorStatus::default() } else { self.status().await? };
-        let wait = held.waits_for(id, &ends, &status);
+        let mut wait = held.waits_for(id, &ends, &status);
+        if let Some(name) = hidden {
+            // This reading does not know where that topic ended.
+            *slot = None;
+            wait = Some(format!(
+                "offsets wait for the records of {name}, which the source's user may not describe: allow \
+                 that, or delete the topic here"
+            ));
+        }
         let pass = Pass {
             cluster_id: id,
             status: &status,

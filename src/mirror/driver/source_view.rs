@@ -11,13 +11,16 @@ use ottla_client::groups::listing::AnyGroup;
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::transactions::ListedTransaction;
 use ottla_client::{ClientFailure, Cluster};
+use ottla_metadata::topic_name::CONSUMER_OFFSETS;
 use ottla_metadata::{Image, MirroredTopic, Topic, topic_name};
 use ottla_net::client::ClientError;
 use ottla_protocol::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult,
 };
-use ottla_protocol::messages::metadata::{MetadataRequest, MetadataResponseTopic};
-use ottla_types::{Offset, ProducerId, TopicId, TopicName, TopicPartition};
+use ottla_protocol::messages::metadata::{
+    MetadataRequest, MetadataRequestTopic, MetadataResponseTopic,
+};
+use ottla_types::{ErrorCode, Offset, ProducerId, TopicId, TopicName, TopicPartition};
 
 /// The longest wait for one answer. The link may be slow, and full of records.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -46,6 +49,7 @@ pub(super) struct SourceTopic {
     pub partitions: i32,
     pub replication_factor: usize,
     pub is_marked_internal: bool,
+    pub has_offline_partition: bool,
 }
 
 /// Where a partition of the source ends.
@@ -65,6 +69,16 @@ impl Listing {
         topic_name::is_reserved(name)
             || name.starts_with(MSK_CANARY)
             || (is_marked && name.starts_with("__"))
+    }
+
+    /// Fails if no broker would list some groups, and none would say so.
+    pub fn check_coordinators(&self) -> Result<(), String> {
+        match self.topics.get(CONSUMER_OFFSETS).is_some_and(|it| it.has_offline_partition) {
+            true => Err(format!(
+                "the source cannot list all its groups: a partition of {CONSUMER_OFFSETS} has no leader there"
+            )),
+            false => Ok(()),
+        }
     }
 
     /// The topic that `mirrored` is a copy of, unless that was deleted.
@@ -126,6 +140,27 @@ impl SourceView {
         let listing = self.list_any().await?;
         check_cluster_id(cluster_id, listing.cluster_id.as_deref())?;
         Ok(listing)
+    }
+
+    /// Returns the first of `unlisted` that the source hides from its user. Its list leaves those out, as it does deleted ones.
+    pub async fn first_hidden(&self, unlisted: &[&TopicName]) -> Result<Option<String>, String> {
+        if unlisted.is_empty() {
+            return Ok(None);
+        }
+        let by_name = |name: &&TopicName| MetadataRequestTopic {
+            name: Some(name.as_str().into()),
+            ..Default::default()
+        };
+        let request = MetadataRequest {
+            topics: Some(unlisted.iter().map(by_name).collect()),
+            allow_auto_topic_creation: false,
+            ..Default::default()
+        };
+        let response =
+            within("its topics", self.cluster.call_any(&request, "its topics", Ok)).await?;
+        let denied = ErrorCode::TopicAuthorizationFailed.code();
+        let hidden = response.topics.iter().find(|it| it.error_code == denied);
+        Ok(hidden.and_then(|it| it.name.as_deref()).map(str::to_owned))
     }
 
     /// The settings that are in effect for `topics`.
@@ -205,6 +240,7 @@ fn source_topic(topic: &MetadataResponseTopic) -> SourceTopic {
             .min()
             .unwrap_or(0),
         is_marked_internal: topic.is_internal,
+        has_offline_partition: topic.partitions.iter().any(|it| it.leader_id < 0),
     }
 }
 
@@ -251,5 +287,20 @@ mod tests {
         });
         let is_none = |id| is_none_committing(&[ProducerId(1), ProducerId(id)], &listed);
         assert_eq!([1, 2, 3, 4].map(is_none), [true, false, false, false]);
+    }
+
+    #[test]
+    fn groups_are_not_all_listed_while_a_partition_of_their_offsets_has_no_leader() {
+        use ottla_protocol::messages::metadata::MetadataResponsePartition;
+        for (name, leader_id, is_whole) in
+            [(CONSUMER_OFFSETS, 0, true), (CONSUMER_OFFSETS, -1, false), ("orders", -1, true)]
+        {
+            let led_by = |leader_id| MetadataResponsePartition { leader_id, ..Default::default() };
+            let partitions = vec![led_by(1), led_by(leader_id)];
+            let topic = source_topic(&MetadataResponseTopic { partitions, ..Default::default() });
+            let listing =
+                Listing { cluster_id: None, topics: [(TopicName::new(name), topic)].into() };
+            assert_eq!(listing.check_coordinators().is_ok(), is_whole, "{name} {leader_id}");
+        }
     }
 }
