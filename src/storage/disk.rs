@@ -87,8 +87,20 @@ pub trait Disk: Send + Sync + Debug {
     /// Removes a directory with its contents. Open handles of files in it either can still read
     /// them or get `NotFound`.
     fn remove_dir_all(&self, path: &Path) -> io::Result<()>;
-    /// True if a file or directory has this path.
+    /// True if a file or directory has this path. False also if the disk fails.
     fn exists(&self, path: &Path) -> bool;
+    /// The same, but a failure is an error: for those who delete, or begin anew, if nothing is there. A path that this
+    /// process may not reach is absent, since it cannot change anything there either.
+    fn try_exists(&self, path: &Path) -> io::Result<bool> {
+        use io::ErrorKind::{NotADirectory, NotFound, PermissionDenied};
+        match self.modified(path) {
+            Ok(_) => Ok(true),
+            Err(error) if matches!(error.kind(), NotFound | NotADirectory | PermissionDenied) => {
+                Ok(false)
+            }
+            Err(error) => Err(error),
+        }
+    }
     /// Makes the names in a directory durable.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
     /// Locks the file `path`, which it creates if necessary; `WouldBlock` if another process holds
@@ -124,7 +136,7 @@ pub trait Disk: Send + Sync + Debug {
     /// its name and keeps its content.
     fn copy_file(&self, from: &Path, to: &Path, size_bytes: u64) -> io::Result<()> {
         let source = self.open(from, OpenMode::Read)?;
-        if self.exists(to) {
+        if self.try_exists(to)? {
             self.remove_file(to)?;
         }
         source.copy_to(0..size_bytes, &*self.open(to, OpenMode::Create)?)

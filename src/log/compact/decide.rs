@@ -65,7 +65,8 @@ impl Passed {
                     self.gone.push(aborted);
                     true
                 }
-                None => true,
+                // The log has forgotten it if it lies below the start. Its batch was kept then.
+                None => !self.ongoing_committed.remove(&producer_id),
             },
             Some(ControlType::Other(_)) => false,
         }
@@ -245,6 +246,14 @@ mod tests {
         header.attributes |= 0x40;
         header.base_timestamp = TimestampMs(horizon);
         header
+    }
+
+    #[test]
+    fn abort_marker_that_the_log_has_forgotten_outlasts_its_batch() {
+        let (mut passed, (abort, of)) = (Passed::default(), marker(1, 7, false));
+        assert!(!passed.data(&header(0, 7, true)));
+        assert!(!passed.control(&abort, of), "without it the transaction would seem open");
+        assert!(Passed::default().control(&abort, of));
     }
 
     #[test]

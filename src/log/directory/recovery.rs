@@ -37,7 +37,10 @@ pub(crate) fn recover(
 ) -> Result<Arc<Log>, StorageError> {
     let brought = || StoredLog { owner: Some(LogOwner::nobody()), ..StoredLog::default() };
     let mut stored = log.stored.take().unwrap_or_else(brought);
-    if is_of_empty_stand_in(&stored) && !shared.disk.exists(&log.path.join(STAND_IN)) {
+    let path = log.path.join(STAND_IN);
+    if is_of_empty_stand_in(&stored)
+        && !shared.disk.try_exists(&path).map_err(StorageError::io("read", &path))?
+    {
         ottla_types::reached!("log: a missing folder replaces its empty stand-in");
         // The missing folder was put back. Its first segment may begin anywhere.
         stored.progress = None;
@@ -383,7 +386,8 @@ impl<'a> Recovery<'a> {
             let (reason, torn) = match check_batch(segment, file_bytes, self.tail.last_epoch) {
                 Ok(batch) => {
                     self.summary.scanned_bytes += batch.bytes.len() as u64;
-                    let beyond = batch.header.base_offset >= self.recovery_point;
+                    // The recovery point is never below the log start, which may lie within the first batch.
+                    let beyond = batch.header.next_offset() > self.recovery_point;
                     segment.publish(&batch.header);
                     self.tail.fold(&batch, beyond || self.summary.rebuilt, now);
                     continue;

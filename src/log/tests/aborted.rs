@@ -4,10 +4,10 @@ use std::path::Path;
 
 use super::world::*;
 use crate::{AppendOrigin, Log, LogDirectory, ReadError, ReadMode};
-use ottla_record::HEADER_BYTES;
+use ottla_record::{BatchBuilder, EndTransactionMarker, HEADER_BYTES};
 use ottla_storage::{Catalog, Disk, OpenMode};
 use ottla_topic_config::TopicConfig;
-use ottla_types::Offset;
+use ottla_types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 /// Makes two checkpoints: the second one pages out what the first one has stored.
 pub fn page_out(directory: &LogDirectory, log: &Log) {
@@ -140,4 +140,63 @@ fn damage_changes_no_transaction_when_a_log_is_truncated_or_loses_its_end() {
             assert!(found.iter().all(|it| open.contains(it)), "{case}: {found:?}");
         }
     }
+}
+
+/// Two records of a transaction of producer 7 from `base` on, and the marker that aborts it.
+fn aborted_at(base: i64) -> [bytes::Bytes; 2] {
+    let (world, id) = (World::new(), ProducerId(7));
+    let (_directory, log) = one_log(&world);
+    log.truncate_fully_and_start_at_blocking(Offset(base)).unwrap();
+    let builder = BatchBuilder::new(Offset::ZERO).producer(id, ProducerEpoch(0), 0);
+    log.append_as_leader(fill(builder.transactional(), 2), EPOCH, in_transaction(&log, 7)).unwrap();
+    let marker = EndTransactionMarker { committed: false, coordinator_epoch: EPOCH };
+    let marker = marker.batch(START, id, ProducerEpoch(0)).unwrap();
+    log.append_as_leader(marker, EPOCH, AppendOrigin::Coordinator).unwrap();
+    [base, base + 2].map(|at| log.read(Offset(at), Offset(base + 3), 1, true).unwrap().records)
+}
+
+#[test]
+fn transaction_whose_batch_spans_the_log_start_is_still_aborted_after_a_kill() {
+    let world = World::new();
+    let (_directory, log) = one_log(&world);
+    let [records, marker] = aborted_at(10);
+    log.truncate_fully_and_start_at_blocking(Offset(11)).unwrap();
+    log.append_around_start_blocking(records, EPOCH).unwrap();
+    log.append_as_follower(marker, EPOCH).unwrap();
+    let recovered = world.kill().open().log(&orders()).unwrap();
+    assert_eq!(aborted_between(&recovered, Offset(11), Offset(13)).len(), 1);
+}
+
+#[test]
+fn transaction_of_a_forgotten_producer_is_aborted_again_if_its_marker_comes_again() {
+    let (_directory, log) = one_log(&World::new());
+    let [records, marker] = aborted_at(0);
+    for batch in [records, marker.clone()] {
+        log.append_as_follower(batch, EPOCH).unwrap();
+    }
+    log.delete_old_segments_blocking(TimestampMs(START.0 + 2 * 86_400_000)).unwrap();
+    assert!(log.producer_states().is_empty());
+    log.truncate_to_blocking(Offset(2)).unwrap();
+    log.append_as_follower(marker, EPOCH).unwrap();
+    assert_eq!(aborted_between(&log, Offset(0), Offset(3)).len(), 1);
+}
+
+#[test]
+fn batch_below_the_log_start_whose_marker_is_gone_opens_no_transaction() {
+    let (_directory, log) = one_log(&World::new());
+    let ([below, _], [records, marker]) = (aborted_at(0), aborted_at(4));
+    // As a repair leaves it.
+    for batch in [below, batch_at(Offset(2), EPOCH, 2)] {
+        log.append_as_follower(batch, EPOCH).unwrap();
+    }
+    log.set_high_watermark(Offset(4));
+    log.advance_log_start_blocking(Offset(3)).unwrap();
+    for batch in [records, marker] {
+        log.append_as_follower(batch, EPOCH).unwrap();
+    }
+    // Without the entry, only the segments show what was open.
+    let entries = aborted_between(&log, Offset(3), Offset(7));
+    log.transactions.lock().forget_aborted(&entries);
+    log.truncate_to_blocking(Offset(4)).unwrap();
+    assert_eq!(log.open_transactions(), []);
 }

@@ -50,7 +50,9 @@ impl LogFiles<'_> {
         transactions: &mut Transactions,
     ) -> Result<(), ReadError> {
         let before = producers.states().clone();
-        let enough = producers.truncate_end(log_end);
+        let mut open = transactions.open_at(log_end);
+        // The producer of an aborted transaction may be forgotten: it has expired, or it was a mirror's source's.
+        let enough = producers.truncate_end(log_end) && open.is_empty();
         if !enough {
             ottla_types::reached!("log: truncation rebuilds the producer state");
             tracing::info!(log = %self.name, "reading the producers' state from the log");
@@ -59,10 +61,12 @@ impl LogFiles<'_> {
                 producers.set_incomplete();
             }
             self.read_producers(Offset::ZERO..log_end, producers)?;
-            let mut open = transactions.open_at(log_end);
             // Memory lacks those whose commit markers are cut off. In doubt they may stay committed.
             for (first, id) in producers.open_transactions() {
-                if !open.contains_key(&id) && self.is_intact(first..log_end)? {
+                // Below the start a marker may be missing: compaction and repairs leave batches there without theirs.
+                let last = producers.get(id).and_then(|state| state.batches.back());
+                let has_records = last.is_some_and(|it| it.last_offset >= self.local_start);
+                if has_records && !open.contains_key(&id) && self.is_intact(first..log_end)? {
                     open.insert(id, first);
                 }
             }

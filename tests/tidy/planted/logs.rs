@@ -64,8 +64,8 @@ pub const BUGS: &[Bug] = &[
                  acknowledged when they are sent again",
         edits: &[(
             "src/log/trim/rewind.rs",
-            "        let enough = producers.truncate_end(log_end);",
-            "        let enough = PLANTED || producers.truncate_end(log_end);",
+            "        let enough = producers.truncate_end(log_end)",
+            "        let enough = PLANTED || producers.truncate_end(log_end)",
         )],
     },
     Bug {
