@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use crate::error::TakeoverError;
 use crate::half_way::refuse_half_way;
 use crate::identity::is_sealed;
-use crate::journal::{Journal, Stage, nest, remove_nest};
+use crate::journal::{Journal, Stage, exists, nest, remove_nest};
 use crate::locks::{Locks, lock_out_kafka};
 use crate::losses;
 use crate::owner::{Owner, directories, owner};
@@ -73,7 +73,7 @@ fn claim(config: &BrokerConfig, disk: &dyn Disk) -> Result<Claimed, TakeoverErro
     let locks = lock_out_kafka(disk, &nested)?;
     // The journal is not asked: this is also the way on when it is damaged.
     for path in &nested {
-        if is_sealed(disk, path)? || disk.exists(&path.join(CATALOG)) {
+        if is_sealed(disk, path)? || exists(disk, &path.join(CATALOG))? {
             return Err(TakeoverError::Finished(path.clone()));
         }
     }

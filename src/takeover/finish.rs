@@ -9,7 +9,7 @@ use crate::error::TakeoverError;
 use crate::half_way::refuse_half_way;
 use crate::identity::{is_sealed, seal};
 use crate::journal::{
-    Journal, Stage, check_one_history, check_root, nested_root, remove_nest, sync,
+    Journal, Stage, check_one_history, check_root, exists, nested_root, remove_nest, sync,
 };
 use crate::kafka_files::{self, list};
 use crate::locks::{Locks, lock_as_kafka, lock_nest, runs_ottla};
@@ -142,7 +142,7 @@ pub(super) fn complete(config: &BrokerConfig, disk: &dyn Disk) -> Result<(), Tak
 
 fn move_up(disk: &dyn Disk, directory: &Path) -> Result<(), TakeoverError> {
     let root = nested_root(directory);
-    if disk.exists(&root) {
+    if exists(disk, &root)? {
         Journal::sync(disk, directory)?;
         let rename = |name: &str| {
             let to = directory.join(name);
@@ -155,7 +155,7 @@ fn move_up(disk: &dyn Disk, directory: &Path) -> Result<(), TakeoverError> {
         sync(disk, directory)?;
         // Until this last one is replaced, neither Kafka nor an earlier release starts on the half.
         let meta = directory.join(META_PROPERTIES);
-        if disk.exists(&root.join(META_PROPERTIES)) {
+        if exists(disk, &root.join(META_PROPERTIES))? {
             rename(META_PROPERTIES)?;
         } else if is_sealed(disk, directory)? {
             // The node has never opened this root.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::error::TakeoverError;
+use crate::journal::exists;
 use ottla_config::bootstrap::check_cluster_id;
 use ottla_log::META_PROPERTIES;
 use ottla_storage::{Disk, OpenMode};
@@ -94,7 +95,7 @@ pub(super) fn seal(disk: &dyn Disk, directory: &Path) -> Result<(), TakeoverErro
 
 fn content(disk: &dyn Disk, directory: &Path) -> Result<Option<Vec<u8>>, TakeoverError> {
     let path = directory.join(META_PROPERTIES);
-    if !disk.exists(&path) {
+    if !exists(disk, &path)? {
         return Ok(None);
     }
     let size_bytes = disk.open(&path, OpenMode::Read).and_then(|file| file.size_bytes());

@@ -60,7 +60,7 @@ impl Journal {
         let content = match disk.read(&path) {
             Ok(content) => content,
             // A journal that cannot be seen must not pass for none.
-            Err(error) if disk.exists(&nest(directory)) && !is_absent(&error) => {
+            Err(error) if !is_absent(&error) && exists(disk, &nest(directory))? => {
                 return Err(TakeoverError::io("read", &path)(error));
             }
             Err(_) => return Ok(None),
@@ -101,7 +101,7 @@ pub fn check_one_history(disk: &dyn Disk, directory: &Path) -> Result<(), Takeov
 
 pub(super) fn check_root(disk: &dyn Disk, directory: &Path) -> Result<(), TakeoverError> {
     let path = nested_root(directory);
-    match disk.exists(&path) {
+    match exists(disk, &path)? {
         true => Ok(()),
         false => Err(TakeoverError::Damaged { path, fault: "is missing" }),
     }
@@ -110,16 +110,20 @@ pub(super) fn check_root(disk: &dyn Disk, directory: &Path) -> Result<(), Takeov
 /// Removes the nested root, then the journal with its folder, durably.
 pub(super) fn remove_nest(disk: &dyn Disk, directory: &Path) -> Result<(), TakeoverError> {
     let (nest, root) = (nest(directory), nested_root(directory));
-    if !disk.exists(&nest) {
+    if !exists(disk, &nest)? {
         return Ok(());
     }
-    if disk.exists(&root) {
+    if exists(disk, &root)? {
         Journal::sync(disk, directory)?;
         disk.remove_dir_all(&root).map_err(TakeoverError::io("remove", &root))?;
     }
     sync(disk, &nest)?;
     disk.remove_dir_all(&nest).map_err(TakeoverError::io("remove", &nest))?;
     sync(disk, directory)
+}
+
+pub(super) fn exists(disk: &dyn Disk, path: &Path) -> Result<bool, TakeoverError> {
+    disk.try_exists(path).map_err(TakeoverError::io("read", path))
 }
 
 pub(super) fn sync(disk: &dyn Disk, folder: &Path) -> Result<(), TakeoverError> {

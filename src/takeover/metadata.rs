@@ -35,7 +35,7 @@ pub(super) struct Brought {
 /// Reads the metadata in a directory; none if Kafka has never written any.
 pub(super) fn read(disk: &dyn Disk, directory: &Path) -> Result<Option<Brought>, TakeoverError> {
     let folder = directory.join(METADATA_FOLDER);
-    if !disk.exists(&folder) {
+    if !disk.try_exists(&folder).map_err(TakeoverError::io("read", &folder))? {
         return Ok(None);
     }
     let files = list(disk, &folder)?.into_iter().filter(|entry| !entry.is_dir);

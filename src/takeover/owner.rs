@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::error::TakeoverError;
 use crate::identity::{is_sealed, is_written_by_java};
-use crate::journal::{Journal, Stage, nested_root};
+use crate::journal::{Journal, Stage, exists, nested_root};
 use crate::kafka_files::TO_KAFKA_REPORT;
 use ottla_config::BrokerConfig;
 use ottla_log::{CATALOG, trace_of_kafka};
@@ -35,11 +35,11 @@ pub fn owner(disk: &dyn Disk, directory: &Path) -> Result<Owner, TakeoverError> 
         let is_finishing = stage == Stage::Taken && is_sealed(disk, directory)?;
         return Ok(Owner::TakenOver(if is_finishing { Stage::Finishing } else { stage }));
     }
-    let is_kafkas = !disk.exists(&directory.join(CATALOG))
+    let is_kafkas = !exists(disk, &directory.join(CATALOG))?
         && (trace_of_kafka(disk, directory).is_some()
             || is_written_by_java(disk, directory)
-            || disk.exists(&directory.join(TO_KAFKA_REPORT))
-            || disk.exists(&nested_root(directory)));
+            || exists(disk, &directory.join(TO_KAFKA_REPORT))?
+            || exists(disk, &nested_root(directory))?);
     Ok(if is_kafkas { Owner::Kafka } else { Owner::Ottla })
 }
 

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use crate::error::TakeoverError;
 use crate::half_way::refuse_half_way;
-use crate::journal::{Journal, Stage, check_one_history, nested_root, remove_nest};
+use crate::journal::{Journal, Stage, check_one_history, exists, nested_root, remove_nest};
 use crate::locks::{Locks, check_stopped, lock_as_kafka};
 use crate::owner::{Owner, directories, owner};
 use crate::plan::{Plan, Source};
@@ -89,7 +89,7 @@ fn enter(disk: &dyn Disk, directory: &Path, locks: &mut Locks) -> Result<Owner, 
 }
 
 fn remove_empty_nest(disk: &dyn Disk, directory: &Path) -> Result<(), TakeoverError> {
-    match disk.exists(&nested_root(directory)) {
+    match exists(disk, &nested_root(directory))? {
         true => Ok(()),
         false => remove_nest(disk, directory),
     }

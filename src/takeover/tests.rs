@@ -11,7 +11,7 @@ use super::*;
 use ottla_config::BrokerConfig;
 use ottla_node::seams::Seams;
 use ottla_node::testing as world;
-use ottla_storage::{Catalog, CatalogError, Disk, FileDisk, MemoryCatalog, MemoryDisk};
+use ottla_storage::{Catalog, CatalogError, Disk, FileDisk, MemoryCatalog, MemoryDisk, Operation};
 use ottla_types::NodeId;
 
 type Files = BTreeMap<PathBuf, Vec<u8>>;
@@ -345,6 +345,29 @@ fn finish_that_is_interrupted_ends_with_ottlas_files_and_strangers_only() {
         assert!(all(disk) == expected, "step {step}: {:?}", all(disk).map(Files::into_keys));
         assert!(!disk.exists(&nest(Path::new("/one"))), "step {step}");
     });
+}
+
+#[test]
+fn start_and_finish_lose_nothing_if_any_one_call_fails() {
+    let before = joined();
+    put(&before, nested_root(Path::new("/two")).join("orders-2/later.log"), "since the takeover");
+    let expected = ["/one", "/two"].map(|it| files(&before, &nested_root(Path::new(it))));
+    for step in 1.. {
+        let disk = before.copy();
+        disk.fail(Operation::Any, step);
+        drop(start(&disk));
+        drop(make_ordinary(&config(), &seams(&disk)));
+        let is_whole = disk.fails_later(Operation::Any);
+        let disk = disk.kill();
+        if owner(&disk, Path::new("/one")).unwrap() == Owner::TakenOver(Stage::Taken) {
+            finish(&config(), &seams(&disk), false).unwrap();
+        }
+        start(&disk).unwrap_or_else(|error| panic!("step {step}: {error}"));
+        assert!(all(&disk) == expected, "step {step}: {:?}", all(&disk).map(Files::into_keys));
+        if is_whole {
+            return assert!(step > 10, "only {step} steps");
+        }
+    }
 }
 
 /// Kills `work` at its first step after which `is_so`.

@@ -10,6 +10,7 @@ use ottla_log::{LogDirectory, LogDirectoryOptions, OpenError, settle_moves};
 use ottla_node::directories::Directories;
 use ottla_node::seams::Seams;
 use ottla_storage::offload;
+use ottla_takeover::error::TakeoverError;
 use ottla_takeover::own_root;
 
 /// Opens every directory, recovers its logs, and starts its checkpoints. If a disk fails, the node
@@ -30,7 +31,8 @@ pub(crate) async fn open(
     let mut opened = Vec::new();
     let mut unopened = failed;
     for path in &paths {
-        match open_one(config, &own_root(&*seams.disk, path)?, seams).await {
+        let opening = async { open_one(config, &own_root(&*seams.disk, path)?, seams).await };
+        match opening.await {
             Ok(directory) => opened.push(directory),
             Err(error) if may_be_offline(&error) && *path != config.metadata_log_dir => {
                 tracing::error!("{error}; the broker starts without it");
@@ -83,7 +85,11 @@ pub(crate) async fn open(
 
 /// True if the disk is to blame, and not the configuration.
 fn may_be_offline(error: &StartError) -> bool {
-    matches!(error, StartError::Directory { error: OpenError::Storage(_), .. })
+    matches!(
+        error,
+        StartError::Directory { error: OpenError::Storage(_), .. }
+            | StartError::Takeover(TakeoverError::Io { .. })
+    )
 }
 
 /// Opens one directory at its [`own_root`], and recovers its logs.

@@ -110,7 +110,7 @@ impl QuorumStateFile {
     pub fn open(disk: &dyn Disk, directory: &Path) -> Result<QuorumStateFile, QuorumStateError> {
         let path = directory.join(FILE_NAME);
         let io_error = |source| QuorumStateError::Io { path: path.clone(), source };
-        if !disk.exists(&path) {
+        if !disk.try_exists(&path).map_err(io_error)? {
             let mut bytes = vec![0; 2 * SLOT_BYTES as usize];
             for (slot, sequence) in [(0, 0), (SLOT_BYTES as usize, 1)] {
                 let encoded = encode_slot(sequence, &QuorumState::default());

@@ -111,7 +111,7 @@ impl LogDirectory {
         let path = self.shared.path.join(log_name(&topic_partition));
         let disk = &*self.shared.disk;
         self.check_case(&topic_partition)?;
-        if disk.exists(&path) {
+        if disk.try_exists(&path).map_err(StorageError::io("read", &path))? {
             // Left of a log that could not be removed, or put there by somebody: nobody may read it
             // as the new one.
             self.keep_aside(&topic_partition, &path)?;
@@ -142,7 +142,12 @@ impl LogDirectory {
     /// Checks that the file system does not take another log's name for that of a new one.
     pub(crate) fn check_case(&self, topic_partition: &TopicPartition) -> Result<(), CreateError> {
         let (path, name) = (&self.shared.path, log_name(topic_partition));
-        if !self.shared.disk.exists(&path.join(&name)) {
+        if !self
+            .shared
+            .disk
+            .try_exists(&path.join(&name))
+            .map_err(StorageError::io("read", path))?
+        {
             return Ok(());
         }
         let entries = self.shared.disk.list(path).map_err(StorageError::io("list", path))?;

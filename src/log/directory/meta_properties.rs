@@ -39,7 +39,7 @@ impl MetaProperties {
     /// Reads the file; `None` if there is none.
     pub fn read(disk: &dyn Disk, directory: &Path) -> Result<Option<Self>, OpenError> {
         let path = directory.join(META_PROPERTIES);
-        if !disk.exists(&path) {
+        if !disk.try_exists(&path).map_err(StorageError::io("read", &path))? {
             return Ok(None);
         }
         let content = disk.read(&path).map_err(StorageError::io("read", &path))?;
@@ -128,8 +128,18 @@ impl MetaProperties {
 }
 
 /// Returns the topic id in a log's directory, if there is one.
-pub fn read_partition_metadata(disk: &dyn Disk, directory: &Path) -> Option<TopicId> {
-    let content = disk.read(&directory.join(PARTITION_METADATA)).ok()?;
+pub fn read_partition_metadata(
+    disk: &dyn Disk,
+    directory: &Path,
+) -> Result<Option<TopicId>, StorageError> {
+    let path = directory.join(PARTITION_METADATA);
+    match disk.read(&path).map_err(StorageError::io("read", &path)) {
+        Err(error) if error.is_not_found() => Ok(None),
+        read => read.map(parse_partition_metadata),
+    }
+}
+
+fn parse_partition_metadata(content: Vec<u8>) -> Option<TopicId> {
     let text = String::from_utf8(content).ok()?;
     let line = text.lines().find_map(|line| line.strip_prefix("topic_id: "))?;
     uuid_from_base64(line.trim()).ok().map(TopicId).filter(|id| id.0 != Uuid::nil())

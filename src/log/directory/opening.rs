@@ -228,7 +228,7 @@ fn replace_catalog(
     );
     damage.lost()?;
     let disk = &*environment.disk;
-    let existed = disk.exists(&place);
+    let existed = disk.try_exists(&place).map_err(StorageError::io("read", &place))?;
     if existed {
         disk.rename(&place, &aside).map_err(StorageError::io("rename", &place))?;
     }
@@ -326,10 +326,14 @@ fn logs_found(
         let name = DirectoryName::parse(&entry.name).filter(|_| entry.is_dir);
         let log_path = path.join(&entry.name);
         let (known, in_file) = match &name {
-            Some(DirectoryName::Log(partition)) => (
-                topic_ids.get(partition).copied(),
-                read_partition_metadata(&*shared.disk, &log_path),
-            ),
+            Some(DirectoryName::Log(partition)) => {
+                let known = topic_ids.get(partition).copied();
+                match read_partition_metadata(&*shared.disk, &log_path) {
+                    // Without any id the log would pass for a stray, and an empty one would take its place.
+                    Err(error) if known.is_none() => return Err(error.into()),
+                    in_file => (known, in_file.unwrap_or_default()),
+                }
+            }
             Some(_) | None => (None, None),
         };
         // Somebody may have put a folder of Kafka's in the place of a known log.

@@ -154,7 +154,8 @@ pub(crate) fn futures_found(
     let mut futures = Vec::new();
     for (name, topic_partition) in &found {
         let path = shared.path.join(name);
-        let topic_id = read_partition_metadata(&*shared.disk, &path);
+        // It is only a copy, which can be made again.
+        let topic_id = read_partition_metadata(&*shared.disk, &path).unwrap_or_default();
         let Some(topic_id) = topic_id.filter(|_| taken.insert(topic_partition)) else {
             shared.discard_later(path, Duration::ZERO);
             continue;

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::directory::to_open::LogToOpen;
-use crate::error::StorageError;
+use crate::error::{ReadError, StorageError};
 use crate::inspect::SegmentReader;
 use crate::segment::{CLEANED_SUFFIX, SWAP_SUFFIX, base_offset_of, file_name};
 use crate::shared::DirectoryShared;
@@ -52,7 +52,7 @@ pub(crate) fn finish_swaps(
             continue;
         }
         let swap = swap_path(path, base);
-        match covered_by(disk, &swap).filter(|_| !known) {
+        match if known { None } else { covered_by(disk, &swap)? } {
             Some(next_offset) => {
                 decided.insert(base, next_offset);
             }
@@ -87,14 +87,20 @@ fn swap_path(path: &Path, base: Offset) -> PathBuf {
     path.join(format!("{}{SWAP_SUFFIX}", file_name(base)))
 }
 
-/// Returns the offset after the last batch, if all batches of the file are valid.
-fn covered_by(disk: &dyn Disk, path: &Path) -> Option<Offset> {
+/// Returns the offset after the last batch, if all batches of the file are valid. One that cannot be read may be the
+/// only copy of its records, so that is an error.
+fn covered_by(disk: &dyn Disk, path: &Path) -> Result<Option<Offset>, StorageError> {
     let mut next_offset = None;
-    for batch in SegmentReader::open(disk, path).ok()? {
-        let batch = batch.ok().filter(|batch| batch.is_valid)?;
-        next_offset = Some(batch.batch.header.next_offset());
+    for batch in SegmentReader::open(disk, path)? {
+        match batch {
+            Ok(batch) if batch.is_valid => next_offset = Some(batch.batch.header.next_offset()),
+            Err(ReadError::Io { path, source }) => {
+                return Err(StorageError::Io { action: "read", path, source });
+            }
+            Ok(_) | Err(_) => return Ok(None),
+        }
     }
-    next_offset
+    Ok(next_offset)
 }
 
 /// Removes the old files before it moves the new one: once that is in place, none of them is left.

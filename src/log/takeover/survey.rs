@@ -2,6 +2,7 @@
 //! start. It only reads, and of each segment only the first header.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use crate::directory::free_space::kept_bytes;
@@ -136,9 +137,16 @@ pub fn survey(disk: &dyn Disk, directory: &Path) -> Result<KafkaDirectory, Impor
     for entry in disk.list(directory).map_err(StorageError::io("list", directory))? {
         let Some(name) = DirectoryName::parse(&entry.name) else { continue };
         let folder = directory.join(&entry.name);
-        // Kafka follows symbolic links, which are not listed as folders.
-        if !entry.is_dir && disk.list(&folder).is_err() {
-            continue;
+        // Kafka follows symbolic links, which are not listed as folders. One that leads nowhere may be a log on a
+        // volume that is not mounted.
+        let is_log = matches!(name, DirectoryName::Log(_) | DirectoryName::Future(_));
+        if !entry.is_dir
+            && let Err(error) = disk.list(&folder)
+        {
+            match is_log && error.kind() != ErrorKind::NotADirectory {
+                true => return Err(StorageError::io("list", &folder)(error).into()),
+                false => continue,
+            }
         }
         let (topic_partition, is_future) = match name {
             DirectoryName::Log(log) => (log, false),
@@ -157,7 +165,7 @@ pub fn survey(disk: &dyn Disk, directory: &Path) -> Result<KafkaDirectory, Impor
         let log_start = at(&log_starts).unwrap_or(Offset::ZERO);
         let segments = segments_in(disk, &folder, log_start)?;
         logs.push(KafkaLog {
-            topic_id: read_partition_metadata(disk, &folder),
+            topic_id: read_partition_metadata(disk, &folder)?,
             folder,
             is_future,
             high_watermark: at(&high_watermarks),

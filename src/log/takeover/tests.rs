@@ -797,3 +797,13 @@ fn directory_of_a_real_kafka_equals_a_scanned_one() {
     let (size, read) = (imported.size_bytes(), imported.scanned_bytes());
     println!("{} logs, {size} bytes, {read} read; {:?}", imported.logs.len(), imported.notes());
 }
+
+#[test]
+fn link_to_a_log_that_is_not_mounted_is_not_passed_over() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("notes-1"), "a file is no log").unwrap();
+    assert!(survey(&FileDisk, folder.path()).unwrap().logs.is_empty());
+    std::os::unix::fs::symlink(folder.path().join("gone"), folder.path().join("orders-0")).unwrap();
+    let error = survey(&FileDisk, folder.path()).unwrap_err().to_string();
+    assert!(error.contains("orders-0"), "{error}");
+}

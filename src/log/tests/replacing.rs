@@ -138,6 +138,33 @@ fn crash_at_any_step_of_replacement_leaves_old_segments_or_the_new_one() {
     assert!(nth > 10, "the machine died at {nth} calls only");
 }
 
+#[test]
+fn file_that_cannot_be_read_without_a_catalog_fails_the_opening_and_costs_no_record() {
+    let mut swaps = 0;
+    for nth in 1.. {
+        let world = World::new();
+        let (_directory, log) = many_segments(&world);
+        let expected = expected(&log);
+        world.disk.fail_from(nth);
+        let survived = replace(&log).is_ok();
+        let mut after = world.kill();
+        swaps += names(&after.disk, ".swap").len();
+        for name in [names(&after.disk, ".swap"), names(&after.disk, ".metadata")].concat() {
+            let path = Path::new("/data/orders-0").join(&name);
+            after.disk.set_unreadable(&path, true);
+            let opened =
+                LogDirectory::open(World::options(), after.environment_with_damaged_catalog());
+            assert!(opened.is_err_and(|it| it.to_string().contains(&name)), "call {nth}: {name}");
+            after.disk.set_unreadable(&path, false);
+            after = after.kill();
+        }
+        check_after(&after, &expected, false, true, &format!("call {nth}"));
+        if survived {
+            return assert!(swaps > 0);
+        }
+    }
+}
+
 /// Checks that the next opening finds what this one left.
 fn check_after_again(world: &World, case: &str) {
     let again = world.kill();

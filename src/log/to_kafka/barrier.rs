@@ -28,7 +28,8 @@ impl Barrier {
 
     /// Returns the barrier in `directory`, if there is one.
     pub fn read(disk: &dyn Disk, directory: &Path) -> Result<Option<Barrier>, StorageError> {
-        if !disk.exists(&directory.join(META_PROPERTIES)) {
+        let path = directory.join(META_PROPERTIES);
+        if !disk.try_exists(&path).map_err(StorageError::io("read", &path))? {
             return Ok(None);
         }
         Ok(split(&read(disk, directory)?).1)

@@ -179,7 +179,7 @@ impl Disk for BoundedDisk {
     }
 
     fn copy_file(&self, from: &Path, to: &Path, size_bytes: u64) -> io::Result<()> {
-        if self.exists(to) {
+        if self.try_exists(to)? {
             self.remove_file(to)?;
         }
         self.files.with_room(|| self.files.disk.copy_file(from, to, size_bytes))

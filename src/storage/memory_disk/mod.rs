@@ -436,7 +436,9 @@ impl Disk for MemoryDisk {
     }
 
     fn exists(&self, path: &Path) -> bool {
-        self.state.lock().tree.find(path).is_ok()
+        let mut state = self.state.lock();
+        state.operations += 1;
+        !state.falls_due(Operation::Any) && state.tree.find(path).is_ok()
     }
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
