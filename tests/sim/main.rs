@@ -16,7 +16,7 @@
 //! - [`run`]: one seed from beginning to end; [`ending`]: the recovery, and the final contents of
 //!   the logs
 //! - [`seeds`]: many seeds, and the report of a failure; [`coverage`]: the rare branches that they reach
-//! - [`trace`]: the timeline; [`panics`]: tasks that panic
+//! - [`trace`]: the timeline; [`panics`]: tasks that panic; [`stalls`]: tasks that never wait
 //!
 //! Two things do not follow from the seed by themselves. If a member cannot be reached, openraft
 //! waits for the end of a pause or for news, and if both come at once it takes one at random: tokio
@@ -49,6 +49,7 @@ mod queues;
 mod round_trip;
 mod run;
 mod seeds;
+mod stalls;
 mod streams;
 mod swarm;
 mod tiering;

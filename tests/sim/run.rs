@@ -20,6 +20,7 @@ use crate::outage::Outage;
 use crate::panics;
 use crate::queues::{self, Queue};
 use crate::round_trip::RoundTrips;
+use crate::stalls;
 use crate::streams::{self, Application};
 use crate::tiering::{self, Tiers};
 use crate::trace::{self, Trace};
@@ -379,6 +380,7 @@ impl Run<'_> {
 
     /// Does one step. Returns true if all clients are done.
     fn step(&mut self) -> Result<bool, String> {
+        stalls::note_step();
         self.around.trace.set_now(self.sim.elapsed());
         let done = self.sim.step().map_err(|error| format!("a client failed: {error}"))?;
         if let Some(panic) = panics::take() {

@@ -11,6 +11,7 @@ use crate::coverage::Coverage;
 use crate::options::Options;
 use crate::panics;
 use crate::run::{self, Outcome};
+use crate::stalls;
 
 /// The lines of the timeline that a failure shows; the rest is written on demand.
 const SHOWN_LINES: usize = 120;
@@ -67,6 +68,7 @@ pub fn run_all(options: fn(u64) -> Options, usually: u64) {
                     }
                     played.fetch_add(1, Ordering::Relaxed);
                     let before = cpu_ns();
+                    let _watched = stalls::watch(command(test, seed));
                     let mut outcome = run::run(&options(seed));
                     if is_twice && outcome.complaint.is_none() {
                         outcome.complaint = parting(&outcome, &run::run(&options(seed)));

@@ -59,12 +59,19 @@ impl Trace {
     }
 }
 
+/// The logger that names the ownership markers in remote storage.
+const MARKERS: &str = "ottla_tiering::owner";
+
 /// Adds nodes' log events on this thread to the timeline, while the guard lives.
 pub fn listen(trace: &Arc<Trace>) -> tracing::subscriber::DefaultGuard {
     let wanted = std::env::var("OTTLA_SIM_LOG").unwrap_or_else(|_| "ottla=info".to_owned());
     let wanted: Targets =
         for_crates(&wanted).parse().unwrap_or_else(|error| panic!("OTTLA_SIM_LOG: {error}"));
-    let wanted = wanted.with_target("turmoil::sim", Level::INFO);
+    let mut wanted = wanted.with_target("turmoil::sim", Level::INFO);
+    // The operator acts on these lines, so without them the seed would take another course.
+    if !wanted.would_enable(MARKERS, &Level::INFO) {
+        wanted = wanted.with_target(MARKERS, Level::INFO);
+    }
     let lines = LogLines { wanted, machines: Mutex::default(), trace: Arc::clone(trace) };
     tracing::subscriber::set_default(lines)
 }

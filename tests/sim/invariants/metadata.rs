@@ -107,10 +107,13 @@ fn follows(before: &Image, after: &Image, unclean_topic: Option<&str>) -> Result
                 topic.name
             ));
         }
+        // One entry may elect a leader, and then fence a broker that had reported its log.
+        let deciding = if to == from.plus(1) { [before, after] } else { [after, after] };
         let is_first = before.awaits_first_leader(topic.id, index);
-        follows_in(old, new, after, is_first, unclean_topic == Some(topic.name.as_str())).map_err(
-            |what| format!("{}-{index}: {what}: {old:?} at {from}, {new:?} at {to}", topic.name),
-        )?;
+        follows_in(old, new, deciding, is_first, unclean_topic == Some(topic.name.as_str()))
+            .map_err(|what| {
+                format!("{}-{index}: {what}: {old:?} at {from}, {new:?} at {to}", topic.name)
+            })?;
     }
     for (node, new) in &after.brokers {
         let went_back = |old: &Arc<_>| -> bool {
@@ -128,7 +131,7 @@ fn follows(before: &Image, after: &Image, unclean_topic: Option<&str>) -> Result
 fn follows_in(
     old: &Partition,
     new: &Partition,
-    image: &Image,
+    deciding: [&Image; 2],
     is_first: bool,
     allows_unclean: bool,
 ) -> Result<(), &'static str> {
@@ -159,7 +162,9 @@ fn follows_in(
     if !old.is_lost() || new.recovery != recovery {
         return Err("its leader was neither in sync nor eligible");
     }
-    let is_away = |node: &NodeId| image.broker(*node).is_some_and(|broker| !broker.is_active());
+    let is_away = |node: &NodeId| {
+        deciding.iter().all(|image| image.broker(*node).is_some_and(|broker| !broker.is_active()))
+    };
     if old.last_known_elr.iter().any(is_away) {
         return Err("its leader was elected before all its last members were back");
     }

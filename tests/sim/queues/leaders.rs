@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ottla_metadata::Image;
@@ -16,7 +17,7 @@ use crate::world::machine::Machine;
 /// The time that brokers get to load their state and find each other, once the cluster is whole.
 const SETTLING: Duration = Duration::from_millis(500);
 
-/// A sleeper whose object was missing is read again after this time.
+/// A delayed record whose object could not be read is read again after this time.
 const UNREADABLE: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
@@ -90,11 +91,16 @@ impl Leaders {
         let is_calm = std::mem::replace(&mut self.epochs, epochs) == epochs
             && image.is_some()
             && partitions().all(|it| it.leader.is_some() && it.isr.len() == it.replicas.len())
-            && machines.iter().all(|machine| machine.registration().is_some())
+            && machines.iter().all(|machine| machine.registration().is_some());
+        let mut may_fail_reads = !is_calm && lacked_objects;
+        for machine in machines {
             // A node cannot tell a lost read from a slow one before its time limit.
-            && machines.iter().all(|machine| Arc::strong_count(&machine.lost_reads) == 1);
-        if !is_calm {
-            self.calm_since = now + SETTLING + UNREADABLE * u32::from(lacked_objects);
+            may_fail_reads |= Arc::strong_count(&machine.lost_reads) > 1;
+            may_fail_reads |= machine.has_failed_read.swap(false, Ordering::Relaxed);
+        }
+        if !is_calm || may_fail_reads {
+            let since = now + SETTLING + UNREADABLE * u32::from(may_fail_reads);
+            self.calm_since = self.calm_since.max(since);
         }
     }
 }

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_remote_store::{
-    Bucket, Listing, MemoryStore, ObjectStore, StoreCondition, StoreFault, StoreFaults, StoreFuture,
+    Bucket, Listing, MemoryStore, ObjectStore, StoreCondition, StoreError, StoreFault, StoreFaults,
+    StoreFuture,
 };
 use ottla_types::Random;
 use ottla_types::remote::{ObjectKey, RemoteSegmentId};
@@ -251,6 +252,22 @@ impl Way {
             answer
         })
     }
+
+    /// Tells the machine if the store loses or fails the request.
+    fn pass_read<T: Send + 'static>(&self, request: StoreFuture<T>) -> StoreFuture<T> {
+        let (machine, shared) = (self.machine.clone(), Arc::clone(&self.shared));
+        let watched = async move {
+            let is_lost = shared.is_silent.load(Ordering::Relaxed);
+            let _lost = machine.upgrade().filter(|_| is_lost).map(|it| Arc::clone(&it.lost_reads));
+            let answer = request.await;
+            let has_failed = answer.as_ref().is_err_and(|it| *it != StoreError::NotFound);
+            if let Some(machine) = machine.upgrade().filter(|_| has_failed) {
+                machine.has_failed_read.store(true, Ordering::Relaxed);
+            }
+            answer
+        };
+        self.pass(None, Box::pin(watched))
+    }
 }
 
 /// Waits until the machine's process runs, and returns the machine's name.
@@ -281,18 +298,12 @@ impl ObjectStore for Way {
     }
 
     fn size(&self, key: &str) -> StoreFuture<u64> {
-        self.pass(None, self.memory().size(key))
+        // A refused read asks for the size before it fails.
+        self.pass_read(self.memory().size(key))
     }
 
     fn read(&self, key: &str, range: Range<u64>) -> StoreFuture<Bytes> {
-        let (machine, shared) = (self.machine.clone(), Arc::clone(&self.shared));
-        let read = self.memory().read(key, range);
-        let watched = async move {
-            let is_lost = shared.is_silent.load(Ordering::Relaxed);
-            let _lost = machine.upgrade().filter(|_| is_lost).map(|it| Arc::clone(&it.lost_reads));
-            read.await
-        };
-        self.pass(None, Box::pin(watched))
+        self.pass_read(self.memory().read(key, range))
     }
 
     fn delete(&self, key: &str) -> StoreFuture<()> {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -51,6 +52,8 @@ pub struct Machine {
     pub trace: Arc<Trace>,
     /// Each read that a silent store has lost holds a clone, until the node gives it up.
     pub lost_reads: Arc<()>,
+    /// True once the store has failed a read. Whoever looks clears it.
+    pub has_failed_read: AtomicBool,
     seed: u64,
     /// The earlier release that some of its processes run.
     old_build: Option<Build>,
@@ -95,6 +98,7 @@ impl Machine {
             pause: Arc::default(),
             stop: Notify::new(),
             lost_reads: Arc::default(),
+            has_failed_read: false.into(),
             links: Arc::clone(links),
             trace: Arc::clone(trace),
             seed: mix(seed ^ mix(u64::from(id.unsigned_abs()))),
@@ -121,6 +125,7 @@ impl Machine {
             pause: Arc::default(),
             stop: Notify::new(),
             lost_reads: Arc::default(),
+            has_failed_read: false.into(),
             links: Arc::clone(&self.links),
             trace: Arc::clone(&self.trace),
             seed: mix(self.seed),
