@@ -6,7 +6,7 @@
 //!   settings of both
 //! - [`tls`]: the settings of TLS; [`keystore`], keys and certificates as files have them;
 //!   [`certificate`] and [`mapping_rules`], the user that a certificate names; `der`, the encoding of both
-//! - [`acl`]: ACLs
+//! - [`acl`]: ACLs and what they allow
 //! - [`quota`]: how much clients may use
 //!
 //! # Authentication, authorization and quotas
