@@ -8,7 +8,7 @@ use super::download::{Download, ObjectError};
 use super::inventory::Readable;
 use ottla_log::{CheckedChunk, Log, ProducerSnapshot};
 use ottla_remote_store::{Bucket, StoreError};
-use ottla_storage::{Offload, offload_bulk};
+use ottla_storage::{Offload, OffloadError, offload_bulk};
 use ottla_types::remote::RemoteSegment;
 use ottla_types::{Offset, TopicIdPartition};
 
@@ -102,7 +102,11 @@ impl ProducerReader<'_> {
             Some(segment) => read_producers(self.bucket, self.partition, segment)
                 .await
                 .map_err(|error| unreadable(segment, sources.start, error))?,
-            None => self.remembered(sources.start).await,
+            None => self.remembered(sources.start).await.map_err(|error| Unreadable {
+                key: "the local log".to_owned(),
+                until: sources.start,
+                error: StoreError::Unavailable(error.to_string()).into(),
+            })?,
         };
         producers.forgotten.incomplete |= sources.wanted().is_some();
         for object in sources.replayed.iter().rev() {
@@ -113,13 +117,12 @@ impl ProducerReader<'_> {
         Ok(producers)
     }
 
-    async fn remembered(&self, offset: Offset) -> ProducerSnapshot {
+    async fn remembered(&self, offset: Offset) -> Result<ProducerSnapshot, OffloadError> {
         if !self.is_same_log {
-            return ProducerSnapshot::default();
+            return Ok(ProducerSnapshot::default());
         }
         let log = Arc::clone(&self.log);
-        let remembered = offload_bulk(self.offload, move || log.remembered_producers(offset));
-        remembered.await.unwrap_or_default()
+        offload_bulk(self.offload, move || log.remembered_producers(offset)).await
     }
 
     async fn replay(
