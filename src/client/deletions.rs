@@ -16,9 +16,12 @@ const LEADER_PATIENCE: Duration = Duration::from_secs(2);
 /// The outcome for each partition: its low watermark, or the error.
 pub type Deleted = BTreeMap<TopicPartition, Result<Offset, ClientFailure>>;
 
+const REPLICA_IS_LATE: &str = "the leader has deleted the records, but a replica that may be elected has not; \
+     if its broker is down, start it and delete again";
+
 impl Cluster {
-    /// Deletes the records before the given offsets (-1 for the high watermark), on all live
-    /// replicas.
+    /// Deletes the records before the given offsets (-1 for the high watermark), on all replicas that
+    /// are up or may be elected.
     ///
     /// # Errors
     /// The leaders cannot be found.
@@ -39,7 +42,8 @@ impl Cluster {
             for (leader, requested) in by_leader {
                 let requested: Vec<TopicPartition> =
                     requested.into_iter().map(|(name, _)| name).collect();
-                let request = request(&requested, offsets, self.request_timeout_ms());
+                // The broker must give up first, to say which partitions are late.
+                let request = request(&requested, offsets, self.request_timeout_ms() / 2);
                 let response = async { Ok(self.broker(leader).await?.call(&request).await?) };
                 outcomes.extend(outcomes_of(requested, response.await));
             }
@@ -108,8 +112,10 @@ fn outcomes_of(
     for topic in &response.topics {
         for partition in &topic.partitions {
             let name = TopicPartition::new(&*topic.name, partition.partition_index);
-            let outcome = ClientFailure::check(partition.error_code, None)
-                .map(|()| Offset(partition.low_watermark));
+            let is_late = partition.error_code == ErrorCode::RequestTimedOut.code();
+            let outcome =
+                ClientFailure::check(partition.error_code, is_late.then_some(REPLICA_IS_LATE))
+                    .map(|()| Offset(partition.low_watermark));
             outcomes.insert(name, outcome);
         }
     }

@@ -10,6 +10,7 @@ use super::fetch::Entered;
 use super::partition::Partition;
 use super::replicas::Replicas;
 use super::waiters::{Interest, Waiter};
+use super::without_room::ByBroker;
 use ottla_types::{ErrorCode, Offset, TopicPartition};
 
 /// The number of log starts that move at a time, enough to share syncs of the catalog.
@@ -60,9 +61,9 @@ impl Replicas {
         futures::stream::iter(deletions).buffered(AT_A_TIME).collect().await
     }
 
-    /// Waits until every replica that is up has made its part of each deletion. Returns the low
-    /// watermarks in the order given, and REQUEST_TIMED_OUT for deletions that took too long. The
-    /// future may be dropped at any time.
+    /// Waits until every replica that is up or may be elected has made its part of each deletion.
+    /// Returns the low watermarks in the order given, and REQUEST_TIMED_OUT for deletions that took too long.
+    /// The future may be dropped at any time.
     pub async fn wait_deleted(
         &self,
         deletions: &[Deletion],
@@ -70,12 +71,38 @@ impl Replicas {
     ) -> Vec<Result<Offset, ErrorCode>> {
         let mut outcomes: Vec<_> = deletions.iter().map(Deletion::outcome).collect();
         if outcomes.iter().any(Option::is_none) {
-            let waiting = wait_for_all(deletions, &mut outcomes);
+            let waiting = async {
+                tokio::select! {
+                    biased;
+                    () = wait_for_all(deletions, &mut outcomes) => {}
+                    () = self.keep_asking(deletions) => {}
+                }
+            };
             // Deletions that are still open have timed out.
             tokio::time::timeout(timeout, waiting).await.unwrap_or_default();
         }
         let timed_out = Err(ErrorCode::RequestTimedOut);
         outcomes.into_iter().map(|outcome| outcome.unwrap_or(timed_out)).collect()
+    }
+
+    /// Asks the followers that are late where their logs start. One whose disk is full deletes, but sends no fetch to say so.
+    async fn keep_asking(&self, deletions: &[Deletion]) {
+        loop {
+            tokio::time::sleep(LOOK_AGAIN).await;
+            let mut late = ByBroker::new();
+            for Deletion { partition, offset, .. } in deletions {
+                for follower in partition.starting_below(*offset) {
+                    let name = partition.topic_partition().clone();
+                    late.entry(follower).or_default().insert(name, Arc::clone(partition));
+                }
+            }
+            let asking = late.iter().map(|(follower, led)| async move {
+                if let Err(error) = self.ask_log_starts(*follower, led).await {
+                    tracing::debug!(%follower, %error, "cannot ask where the follower's logs begin");
+                }
+            });
+            futures::future::join_all(asking).await;
+        }
     }
 }
 

@@ -1,5 +1,5 @@
 //! Follows the leaders' log starts and high watermarks for replicas whose disk is full. These fetch nothing, so they
-//! would not hear what they may delete, which is what makes room.
+//! would not hear what they may delete, which is what makes room. Nor would their leaders hear what they have deleted.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,8 +21,11 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// The longest wait for a leader's response.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Replicas without room, by the leader that they follow.
-type Followers = BTreeMap<NodeId, BTreeMap<TopicPartition, Arc<Partition>>>;
+/// ListOffsets with this replica id is answered by a follower too.
+const DEBUGGING_REPLICA: i32 = -2;
+
+/// Partitions, by the broker to ask about them.
+pub(super) type ByBroker = BTreeMap<NodeId, BTreeMap<TopicPartition, Arc<Partition>>>;
 
 impl Replicas {
     /// Runs for as long as the replicas do.
@@ -40,8 +43,8 @@ impl Replicas {
         }
     }
 
-    fn without_room(&self) -> Followers {
-        let mut found = Followers::new();
+    fn without_room(&self) -> ByBroker {
+        let mut found = ByBroker::new();
         for partition in self.online().into_iter().filter(|partition| partition.lacks_room()) {
             if let Some(leader) = partition.followed_leader() {
                 let name = partition.topic_partition().clone();
@@ -56,28 +59,59 @@ impl Replicas {
         leader: NodeId,
         followers: &BTreeMap<TopicPartition, Arc<Partition>>,
     ) -> Result<(), ClientError> {
-        let Some(address) = self.peers.address_of(leader) else { return Ok(()) };
+        let Some(connection) = self.connect_to(leader).await? else { return Ok(()) };
+        let starts = log_starts(&connection, self.peers.node().0, followers.keys()).await?;
+        for (name, start) in &starts {
+            if let Some(partition) = followers.get(name) {
+                ottla_types::reached!("replication: a full disk learns the leader's log start");
+                partition.follow_far_log_start(*start).await;
+            }
+        }
+        confirm_ends(&connection, leader, followers, &starts).await
+    }
+
+    /// Asks `follower` where its replicas of the partitions `led` start, and tells their leaders.
+    pub(super) async fn ask_log_starts(
+        &self,
+        follower: NodeId,
+        led: &BTreeMap<TopicPartition, Arc<Partition>>,
+    ) -> Result<(), ClientError> {
+        let Some(connection) = self.connect_to(follower).await? else { return Ok(()) };
+        for (name, start) in log_starts(&connection, DEBUGGING_REPLICA, led.keys()).await? {
+            if let Some(partition) = led.get(&name) {
+                partition.follower_starts_at(follower, start);
+            }
+        }
+        Ok(())
+    }
+
+    async fn connect_to(&self, broker: NodeId) -> Result<Option<Connection>, ClientError> {
+        let Some(address) = self.peers.address_of(broker) else { return Ok(None) };
         let client = ClientOptions {
             client_id: format!("broker-{}-without-room", self.peers.node()),
             connect_timeout: PATIENCE,
             request_timeout: PATIENCE,
             ..ClientOptions::default()
         };
-        let connection = Connection::connect(self.peers.network(), &address, client).await?;
-        let request = request(self.peers.node(), followers.keys());
-        let mut starts = BTreeMap::new();
-        for topic in connection.call(&request).await?.topics {
-            for listed in topic.partitions.iter().filter(|listed| listed.error_code == 0) {
-                let name = TopicPartition::new(&*topic.name, listed.partition_index);
-                if let Some(partition) = followers.get(&name) {
-                    ottla_types::reached!("replication: a full disk learns the leader's log start");
-                    partition.follow_far_log_start(Offset(listed.offset)).await;
-                    starts.insert(name, Offset(listed.offset));
-                }
-            }
-        }
-        confirm_ends(&connection, leader, followers, &starts).await
+        Connection::connect(self.peers.network(), &address, client).await.map(Some)
     }
+}
+
+/// The log starts of the partitions `names` at the connection's broker. Those with an error are left out.
+async fn log_starts<'a>(
+    connection: &Connection,
+    replica_id: i32,
+    names: impl Iterator<Item = &'a TopicPartition>,
+) -> Result<BTreeMap<TopicPartition, Offset>, ClientError> {
+    let request = request(replica_id, names);
+    let mut starts = BTreeMap::new();
+    for topic in connection.call(&request).await?.topics {
+        for listed in topic.partitions.iter().filter(|listed| listed.error_code == 0) {
+            let name = TopicPartition::new(&*topic.name, listed.partition_index);
+            starts.insert(name, Offset(listed.offset));
+        }
+    }
+    Ok(starts)
 }
 
 /// Compares the logs whose last records are not known to be committed with the leader's, which begin at `starts`.
@@ -128,7 +162,7 @@ fn fetch_topic(partition: &Partition, params: FetchParams) -> FetchTopic {
 
 /// Makes a request for the starts of logs.
 fn request<'a>(
-    node: NodeId,
+    replica_id: i32,
     names: impl Iterator<Item = &'a TopicPartition>,
 ) -> ListOffsetsRequest {
     let mut topics: Vec<ListOffsetsTopic> = Vec::new();
@@ -146,5 +180,5 @@ fn request<'a>(
             }),
         }
     }
-    ListOffsetsRequest { replica_id: node.0, topics, ..ListOffsetsRequest::default() }
+    ListOffsetsRequest { replica_id, topics, ..ListOffsetsRequest::default() }
 }

@@ -93,8 +93,11 @@ pub(super) fn are_enough(image: &Image, partition: &Partition, candidates: &[Can
     !away.any(|node| partition.last_known_elr.contains(&node))
 }
 
-/// Among equals the first in the order of replicas, but stand-ins last. One that dies before it learns of its
-/// election stays a stand-in, and the partition would wait for an administrator.
+/// Among equals one that was last in sync: another may have missed a deletion (rule `deletion`). Stand-ins come last. One
+/// that dies before it learns of its election stays a stand-in, and the partition would wait for an administrator.
 pub(super) fn longest(candidates: &[Candidate]) -> Option<NodeId> {
-    candidates.iter().min_by_key(|it| Reverse((it.end, it.is_same_log))).map(|it| it.node)
+    candidates
+        .iter()
+        .min_by_key(|it| Reverse((it.end, it.was_in_sync, it.is_same_log)))
+        .map(|it| it.node)
 }

@@ -1,7 +1,7 @@
 //! DeleteRecords (key 21), versions 0-2 (KIP-107).
 //!
 //! The leader moves its log start in the order of the connection's requests; the answer waits
-//! until every replica that is up has done the same, or the timeout is over.
+//! until every replica that is up or may be elected has done the same, or the timeout is over.
 
 use std::sync::Arc;
 use std::time::Duration;

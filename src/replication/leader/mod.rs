@@ -114,7 +114,11 @@ pub struct LeaderState {
     isr: IsrState,
     /// The eligible leaders, of the same version as `isr`.
     elr: BTreeSet<NodeId>,
+    /// The ISR, the ELR and the last known ELR, by the latest metadata.
+    last_in_sync: Vec<NodeId>,
     high_watermark: Offset,
+    /// No deletion beyond this offset has been acknowledged.
+    deleted_below: Offset,
     min_isr: usize,
     /// Replicas that a reassignment adds: they do not count yet.
     adding: usize,
@@ -161,7 +165,9 @@ impl LeaderState {
             offline: assignment.offline.clone(),
             isr: IsrState::Committed { isr: assignment.isr.clone() },
             elr: assignment.elr.clone(),
+            last_in_sync: Vec::new(),
             high_watermark,
+            deleted_below: Offset::ZERO,
             min_isr,
             adding: assignment.adding,
             lag_max,
@@ -206,6 +212,16 @@ impl LeaderState {
     /// Sets the replicas whose data directories are offline.
     pub fn set_offline(&mut self, offline: BTreeSet<NodeId>) {
         self.offline = offline;
+    }
+
+    /// Notes that a deletion up to `offset` may be acknowledged. A follower must start there to join the ISR (rule
+    /// `deletion`). The leader's own log start would not do: it may move faster than a follower can follow.
+    pub(crate) fn note_deleted_below(&mut self, offset: Offset) {
+        self.deleted_below = self.deleted_below.max(offset);
+    }
+
+    pub(crate) fn set_last_in_sync(&mut self, replicas: &[NodeId]) {
+        replicas.clone_into(&mut self.last_in_sync);
     }
 
     pub fn set_min_isr(&mut self, min_isr: usize) {
@@ -269,7 +285,10 @@ impl LeaderState {
         let IsrState::Committed { isr } = &self.isr else { return None };
         let in_sync =
             self.followers.get(&node)?.log_end() >= self.high_watermark.max(self.epoch_start);
+        let starts_earlier =
+            (Offset::ZERO..self.deleted_below).contains(&self.followers.get(&node)?.log_start());
         if isr.contains(&node)
+            || starts_earlier
             || !in_sync
             || !self.is_eligible(node, around.standings)
             || around.now < self.no_expand_before
@@ -460,16 +479,39 @@ impl LeaderState {
         }
     }
 
-    /// The lowest log start of all replicas that are up, with `log_start` as this node's: none of
-    /// them has records below it. Unknown while one of them has not fetched in this leader epoch. A
-    /// replica that is down, or has stopped fetching, learns of deletions when it comes back.
+    /// The lowest log start of all replicas that are up or may be elected, with `log_start` as this
+    /// node's (rule `deletion`). Unknown while one of them has not reported in this leader epoch. Any
+    /// other replica learns of deletions when it comes back.
     pub fn low_watermark(&self, log_start: Offset, around: Circumstances<'_>) -> Offset {
-        let is_up = |(node, progress): &(&NodeId, &FollowerProgress)| {
+        let counts = |(node, progress): &(&NodeId, &FollowerProgress)| {
             let is_active = || around.standings.get(node).is_some_and(|it| it.is_active);
-            self.isr.maximal_contains(**node) || (is_active() && !progress.is_silent(around.now))
+            self.may_be_elected(**node) || (is_active() && !progress.is_silent(around.now))
         };
-        let up = self.followers.iter().filter(is_up);
-        up.map(|(_, progress)| progress.log_start()).fold(log_start, Offset::min)
+        let counted = self.followers.iter().filter(counts);
+        counted.map(|(_, progress)| progress.log_start()).fold(log_start, Offset::min)
+    }
+
+    fn may_be_elected(&self, node: NodeId) -> bool {
+        self.isr.maximal_contains(node)
+            || self.elr.contains(&node)
+            || self.last_in_sync.contains(&node)
+    }
+
+    /// The running followers that may be elected, and are not known to start at `offset` or later.
+    pub(crate) fn starting_below(&self, offset: Offset, standings: &Standings) -> Vec<NodeId> {
+        let is_active = |node: &NodeId| standings.get(node).is_some_and(|it| it.is_active);
+        let behind = self.followers.iter().filter(|(_, progress)| progress.log_start() < offset);
+        behind
+            .map(|(node, _)| *node)
+            .filter(|it| self.may_be_elected(*it) && is_active(it))
+            .collect()
+    }
+
+    /// Notes a follower's log start that did not come with a fetch.
+    pub(crate) fn follower_starts_at(&mut self, node: NodeId, log_start: Offset) {
+        if let Some(progress) = self.followers.get_mut(&node) {
+            progress.starts_at(log_start);
+        }
     }
 
     /// True if a follower is in sync for good: it has everything up to `log_end`, all of that is committed, and the ISR

@@ -57,6 +57,10 @@ impl FollowerProgress {
         self.is_idle = false;
     }
 
+    pub(super) fn starts_at(&mut self, log_start: Offset) {
+        self.log_start = self.log_start.max(log_start);
+    }
+
     pub(super) fn set_idle(&mut self) {
         self.is_idle = true;
     }

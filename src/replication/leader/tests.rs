@@ -138,6 +138,34 @@ fn low_watermark_is_lowest_log_start_of_live_replicas() {
     assert_eq!(low_watermark(&stage, 45), 45, "the leader's own counts too");
 }
 
+#[test]
+fn rule_deletion_waits_for_an_eligible_replica_that_is_down() {
+    let mut stage = Stage::new(&[1, 2, 3], &[1, 2], 2);
+    stage.fetch(2, 100);
+    stage.standings.values_mut().for_each(|it| it.is_active = false);
+    let mut shrunk = assignment(&[1, 2, 3], &[1], 5, 11);
+    shrunk.elr.insert(NodeId(2));
+    stage.leader.update(&shrunk, stage.now);
+    let (log_end, now) = (stage.log_end, stage.now);
+    let around = Circumstances { log_end, now, standings: &stage.standings };
+    assert_eq!(stage.leader.low_watermark(Offset(50), around), Offset(0));
+    // It comes back after a power loss, and is only in the last known ELR.
+    stage.leader.update(&assignment(&[1, 2, 3], &[1], 5, 12), now);
+    stage.leader.set_last_in_sync(&[NodeId(1), NodeId(2)]);
+    assert_eq!(stage.leader.low_watermark(Offset(50), around), Offset(0));
+    stage.leader.follower_starts_at(NodeId(2), Offset(50));
+    assert_eq!(stage.leader.low_watermark(Offset(50), around), Offset(50), "3 cannot be elected");
+}
+
+#[test]
+fn rule_deletion_follower_joins_only_without_the_deleted_records() {
+    for (deleted_below, joins) in [(0, true), (50, false)] {
+        let mut stage = Stage::new(&[1, 2], &[1], 1);
+        stage.leader.note_deleted_below(Offset(deleted_below));
+        assert_eq!(stage.fetch(2, 100).1.is_some(), joins, "its log starts at 0");
+    }
+}
+
 fn assignment(replicas: &[i32], isr: &[i32], leader_epoch: i32, version: i32) -> Assignment {
     Assignment {
         replicas: nodes(replicas),

@@ -6,7 +6,7 @@ use super::Partition;
 use crate::waiters::Interest;
 use ottla_log::StorageError;
 use ottla_topic_config::TopicConfig;
-use ottla_types::{ErrorCode, Offset, TimestampMs};
+use ottla_types::{ErrorCode, NodeId, Offset, TimestampMs};
 
 /// Stands for the high watermark in a request.
 const HIGH_WATERMARK: Offset = Offset(-1);
@@ -46,12 +46,29 @@ impl Partition {
         Ok(())
     }
 
-    /// The lowest log start of all replicas that are up; unknown while one of them has not fetched
-    /// in this leader epoch.
+    /// The lowest log start of all replicas that are up or may be elected; unknown while one of them
+    /// has not reported in this leader epoch.
     pub fn low_watermark(&self) -> Result<Offset, ErrorCode> {
         self.check_live()?;
         let log_start = self.log().log_start_offset();
-        self.with_leader(|leader, around| leader.low_watermark(log_start, around))
+        self.with_leader(|leader, around| {
+            let low_watermark = leader.low_watermark(log_start, around);
+            leader.note_deleted_below(low_watermark);
+            low_watermark
+        })
+    }
+
+    /// The running followers that may be elected, and are not known to have deleted up to `offset`.
+    pub(crate) fn starting_below(&self, offset: Offset) -> Vec<NodeId> {
+        self.with_leader(|leader, around| leader.starting_below(offset, around.standings))
+            .unwrap_or_default()
+    }
+
+    /// Notes the log start that a follower gave when it was asked.
+    pub(crate) fn follower_starts_at(&self, node: NodeId, log_start: Offset) {
+        if self.with_leader(|leader, _| leader.follower_starts_at(node, log_start)).is_ok() {
+            self.waiters.wake(Interest::LowWatermark);
+        }
     }
 
     /// Drops the segments that retention no longer keeps, and returns their number. Each replica

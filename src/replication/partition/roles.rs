@@ -80,6 +80,7 @@ impl Partition {
         {
             let ((), risen) = self.run_leader(state, |leader, around| {
                 leader.update(assignment, around.now);
+                leader.set_last_in_sync(&registration.last_in_sync);
                 leader.advance(around);
             });
             tracing::debug!(partition = %self.topic_partition, ?risen, "took newer metadata in");
@@ -116,7 +117,11 @@ impl Partition {
             lag_max: self.node.options.lag_max,
         };
         let state = Mutex::new(LeaderState::new(start, self.node.clock.monotonic()));
-        self.run_leader(&state, |leader, around| leader.advance(around));
+        self.run_leader(&state, |leader, around| {
+            leader.set_last_in_sync(&registration.last_in_sync);
+            leader.note_deleted_below(self.log().log_start_offset());
+            leader.advance(around)
+        });
         standing.role = Role::Leader(state);
         tracing::info!(
             partition = %self.topic_partition,

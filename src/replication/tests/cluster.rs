@@ -584,6 +584,14 @@ impl Cluster {
         });
     }
 
+    /// Shrinks the ISR to its leader. The nodes in `elr` stay eligible.
+    pub(super) fn leave_eligible(&self, elr: &[i32]) {
+        self.change_orders(|state| {
+            state.isr = state.leader.into_iter().collect();
+            state.elr = elr.iter().copied().map(NodeId).collect();
+        });
+    }
+
     /// Gives the present leader epoch to another leader, as a controller does whose disk was restored.
     pub(super) fn give_epoch_again(&self, leader: i32) {
         self.change_orders(|state| {

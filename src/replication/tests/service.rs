@@ -154,6 +154,7 @@ fn list_offsets(replicas: &Replicas, request: &ListOffsetsRequest) -> ListOffset
             current_leader_epoch: LeaderEpoch(current),
             caller: match request.replica_id {
                 0.. => ListOffsetCaller::Replica,
+                -2 => ListOffsetCaller::Debugger,
                 _ => ListOffsetCaller::Consumer(Isolation::ReadUncommitted),
             },
         })

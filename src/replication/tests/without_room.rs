@@ -98,6 +98,25 @@ async fn follower_with_full_disk_deletes_records_beyond_the_high_watermark_that_
 }
 
 #[tokio::test]
+async fn rule_deletion_eligible_follower_with_full_disk_is_asked_for_its_log_start() {
+    let cluster = Cluster::with_orders(2).await;
+    cluster.produce(1, 5, -1).await.unwrap();
+    cluster.until_same(&[1, 2, 3]).await;
+    for node in [2, 3] {
+        set_full(&cluster, node, true);
+        let is_quiet = || !cluster.orders_on(node).is_fetching();
+        eventually("its last fetch to end", is_quiet).await;
+    }
+    cluster.leave_eligible(&[2, 3]);
+    cluster.publish();
+
+    let replicas = &cluster.node(1).replicas;
+    let deletion = replicas.delete_records(vec![(orders(), Offset(4))]).await.remove(0).unwrap();
+    assert_eq!(replicas.wait_deleted(&[deletion], Duration::from_secs(60)).await, [Ok(Offset(4))]);
+    assert_eq!([2, 3].map(|node| cluster.log_on(node).log_start_offset()), [Offset(4); 2]);
+}
+
+#[tokio::test]
 async fn leader_with_full_disk_serves_fetches() {
     let cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 5, -1).await.unwrap();

@@ -404,6 +404,23 @@ fn rule_eligible_partly_refilled_stand_in_elects_nobody_but_is_compared() {
 }
 
 #[test]
+fn rule_deletion_replica_that_was_out_of_sync_loses_to_an_equal_log() {
+    let mut world = World::of(3).with_topic();
+    for node in [1, 2, 3] {
+        world.liveness.live.clear();
+        world.fence(node);
+    }
+    for node in [1, 2, 3] {
+        world.start(node, PreviousRun::Unclean);
+    }
+    assert_eq!(world.state(), (-1, vec![], vec![], vec![2, 3]));
+    for node in [1, 2, 3] {
+        report(&mut world, node, 0, 10);
+    }
+    assert_eq!(world.state().0, 2);
+}
+
+#[test]
 fn rule_eligible_stand_in_loses_to_an_equal_log() {
     let mut world = all_lost();
     report(&mut world, 1, -1, LogEnd::of_stand_in(Offset::ZERO).0);
