@@ -75,7 +75,7 @@ impl Replicas {
                 tokio::select! {
                     biased;
                     () = wait_for_all(deletions, &mut outcomes) => {}
-                    () = self.keep_asking(deletions) => {}
+                    () = self.poll_late_followers(deletions) => {}
                 }
             };
             // Deletions that are still open have timed out.
@@ -86,7 +86,7 @@ impl Replicas {
     }
 
     /// Asks the followers that are late where their logs start. One whose disk is full deletes, but sends no fetch to say so.
-    async fn keep_asking(&self, deletions: &[Deletion]) {
+    async fn poll_late_followers(&self, deletions: &[Deletion]) {
         loop {
             tokio::time::sleep(LOOK_AGAIN).await;
             let mut late = ByBroker::new();
@@ -96,12 +96,12 @@ impl Replicas {
                     late.entry(follower).or_default().insert(name, Arc::clone(partition));
                 }
             }
-            let asking = late.iter().map(|(follower, led)| async move {
-                if let Err(error) = self.ask_log_starts(*follower, led).await {
+            let requests = late.iter().map(|(follower, led)| async move {
+                if let Err(error) = self.request_log_starts(*follower, led).await {
                     tracing::debug!(%follower, %error, "cannot ask where the follower's logs begin");
                 }
             });
-            futures::future::join_all(asking).await;
+            futures::future::join_all(requests).await;
         }
     }
 }

@@ -71,7 +71,7 @@ impl Replicas {
     }
 
     /// Asks `follower` where its replicas of the partitions `led` start, and tells their leaders.
-    pub(super) async fn ask_log_starts(
+    pub(super) async fn request_log_starts(
         &self,
         follower: NodeId,
         led: &BTreeMap<TopicPartition, Arc<Partition>>,

@@ -98,7 +98,7 @@ async fn follower_with_full_disk_deletes_records_beyond_the_high_watermark_that_
 }
 
 #[tokio::test]
-async fn rule_deletion_eligible_follower_with_full_disk_is_asked_for_its_log_start() {
+async fn rule_deletion_eligible_follower_with_full_disk_is_polled_for_its_log_start() {
     let cluster = Cluster::with_orders(2).await;
     cluster.produce(1, 5, -1).await.unwrap();
     cluster.until_same(&[1, 2, 3]).await;
