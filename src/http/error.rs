@@ -28,7 +28,7 @@ pub(super) struct Refused {
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = Refusal)]
 pub(super) struct ErrorDetail {
-    /// Kafka's name of the error, if it is one of Kafka's.
+    /// The name of the error code. Kafka's errors have their Kafka names.
     #[schema(example = "TOPIC_ALREADY_EXISTS")]
     pub code: &'static str,
     /// The problem, and how to solve it.

@@ -34,13 +34,13 @@ pub(super) struct Readiness {
     reason: String,
 }
 
-/// Responds if this process is running.
+/// Liveness probe: responds if this process is running.
 #[utoipa::path(get, path = "/healthz", tag = "health", responses((status = 200, body = String)))]
 pub(super) async fn live() -> &'static str {
     "ok"
 }
 
-/// Reports whether this node is in service and caught up, or what is missing.
+/// Readiness probe: reports whether this node is in service and caught up, or what is missing.
 #[utoipa::path(
     get,
     path = "/readyz",

@@ -25,9 +25,9 @@ const MAX_BODY_BYTES: usize = 2 << 20;
 #[derive(OpenApi)]
 #[openapi(info(
     title = "Ottla",
-    description = "What a node of Ottla serves over HTTP, for the whole cluster. Requests that change \
-                   something must bear the header X-Ottla-Console, but not those of the REST Proxy's \
-                   API and of /queues."
+    description = "The HTTP API of Ottla. Each node serves it for the whole cluster. Requests that change \
+                   something must have the header X-Ottla-Console, except those to the REST Proxy \
+                   API and to /queues."
 ))]
 struct Document;
 

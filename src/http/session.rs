@@ -29,16 +29,16 @@ const NAME: &str = "ottla-";
 /// Browsers take cookies with this beginning only by TLS and only for one host.
 const SECURE: &str = "__Host-";
 
-/// Who uses the console.
+/// The current user of the console.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct SessionView {
-    /// Null if everybody may do everything.
+    /// Null if authentication is off: everybody may do everything.
     user: Option<String>,
     /// True if the user may change the cluster.
     may_change: bool,
 }
 
-/// Proves who one is: by a user's name and password, or by a bearer token.
+/// Credentials: a username and password, or a bearer token.
 #[derive(Deserialize, ToSchema)]
 pub(super) struct SignIn {
     user: Option<String>,
@@ -57,7 +57,7 @@ fn view(rights: Option<&Rights>) -> SessionView {
     }
 }
 
-/// Says who uses the console.
+/// Shows the current user of the console.
 #[utoipa::path(
     get,
     path = "/api/v1/session",
@@ -68,7 +68,7 @@ async fn show(rights: UserRights) -> Json<SessionView> {
     Json(view(rights.rights()))
 }
 
-/// Signs in for 8 hours, by a cookie.
+/// Logs in: authenticates the user, and sets a session cookie for 8 hours.
 #[utoipa::path(
     post,
     path = "/api/v1/session",
@@ -104,7 +104,7 @@ async fn sign_in(
     Ok(([(header::SET_COOKIE, cookie)], Json(view(Some(&rights)))).into_response())
 }
 
-/// Signs out.
+/// Logs out.
 #[utoipa::path(
     delete,
     path = "/api/v1/session",

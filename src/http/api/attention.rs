@@ -20,9 +20,9 @@ pub(super) struct Attention {
     pub topic: Option<String>,
     /// The problem and its consequences.
     pub sentence: String,
-    /// The broker, if this is a problem of one that keeps its replicas from being in sync.
+    /// The broker, if this is a broker problem that keeps its replicas out of sync.
     pub node_id: Option<i32>,
-    /// If it only follows from other problems in the list: their `node_id`s. Otherwise empty.
+    /// If this is only an effect of other problems in the list: their `node_id`s. Otherwise empty.
     pub caused_by: Vec<i32>,
 }
 

@@ -26,7 +26,7 @@ pub(super) struct Brokers {
     controllers: Vec<ControllerAddress>,
 }
 
-/// Where a controller is reached.
+/// The address of a controller.
 #[derive(Debug, Serialize, ToSchema)]
 struct ControllerAddress {
     node_id: i32,
@@ -34,7 +34,7 @@ struct ControllerAddress {
     port: u16,
 }
 
-/// A broker with what it has.
+/// A broker with its replica counts and disk usage.
 #[derive(Debug, Serialize, ToSchema)]
 struct BrokerHolding {
     #[serde(flatten)]
@@ -43,19 +43,19 @@ struct BrokerHolding {
     preferred: usize,
     /// The size of its logs; null if it did not answer.
     size_bytes: Option<u64>,
-    /// The space that can still be used on its disks, if it is known.
+    /// The usable space on its disks, if it is known.
     usable_bytes: Option<u64>,
-    /// The number of replicas that it is getting.
+    /// The number of replicas that reassignments are adding to it.
     arriving: usize,
-    /// The number of replicas that it is losing.
+    /// The number of replicas that reassignments are removing from it.
     leaving: usize,
-    /// True if it gets no new replicas, as all its data directories are cordoned.
+    /// True if all its log directories are cordoned, so that it gets no new replicas.
     is_cordoned: bool,
     /// True if the node is a controller too.
     is_controller: bool,
 }
 
-/// Shows all brokers with what they have.
+/// Lists all brokers with their replica counts and disk usage.
 #[utoipa::path(
     get,
     path = "/api/v1/brokers",
@@ -119,7 +119,7 @@ fn holdings(
     views.into_iter().map(holding).collect()
 }
 
-/// Removes a broker for good that is switched off and has no replicas any more.
+/// Unregisters a broker permanently. It must be shut down and have no replicas.
 #[utoipa::path(
     delete,
     path = "/api/v1/brokers/{id}",

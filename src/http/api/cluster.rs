@@ -27,11 +27,11 @@ pub(super) struct ClusterView {
     node_id: i32,
     /// The version of this node.
     version: &'static str,
-    /// True if this node refuses changes.
+    /// True if this node is in read-only mode.
     read_only: bool,
     controller: ControllerView,
-    /// Present if the node has heard no active controller for longer than a session: much may have
-    /// changed since.
+    /// Present if the node has had no contact with an active controller for longer than the session timeout.
+    /// Its metadata may be stale.
     out_of_date: Option<OutOfDate>,
     /// The number of topics.
     topics: usize,
@@ -41,12 +41,12 @@ pub(super) struct ClusterView {
     attention: Vec<Attention>,
 }
 
-/// How old it is what the node knows of the cluster.
+/// How stale the node's metadata is.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
 pub(super) struct OutOfDate {
-    /// The time when an active controller was last heard.
+    /// The time of the last contact with an active controller.
     since_ms: i64,
-    /// What is missing, and how to get it back.
+    /// What is missing, and how to fix it.
     reason: String,
 }
 
@@ -55,23 +55,23 @@ pub(super) struct OutOfDate {
 pub(super) struct ControllerView {
     /// The id of the active controller; null if none is known.
     pub node_id: Option<i32>,
-    /// The controller's term.
+    /// The controller epoch (Raft term).
     pub term: u64,
 }
 
-/// The number of partitions, in all and by problem.
+/// The number of partitions, in total and by problem.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, ToSchema)]
 pub(super) struct PartitionCounts {
     pub total: usize,
-    /// Partitions with replicas that are not in sync.
+    /// Under-replicated partitions: some replicas are not in the ISR.
     pub under_replicated: usize,
-    /// Partitions with fewer replicas in sync than min.insync.replicas.
+    /// Partitions whose ISR is smaller than min.insync.replicas.
     pub under_min_isr: usize,
     /// Partitions without a leader.
     pub offline: usize,
-    /// Partitions led by another replica than the first one.
+    /// Partitions that are not led by their preferred leader (the first replica).
     pub not_preferred: usize,
-    /// Partitions that are getting other replicas.
+    /// Partitions that are being reassigned.
     pub reassigned: usize,
 }
 

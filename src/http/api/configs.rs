@@ -34,7 +34,7 @@ pub(super) struct ConfigView {
     source: Source,
     /// True if the value is secret.
     sensitive: bool,
-    /// True if the key can only be set before the broker starts.
+    /// True for a static key: it can only be set before the broker starts.
     read_only: bool,
     /// `boolean`, `string`, `int`, `short`, `long`, `double`, `list`, `class`, `password`;
     /// `unknown` if the broker does not report it.
@@ -49,11 +49,11 @@ pub(super) struct ConfigView {
 enum Source {
     /// Set for the topic.
     Topic,
-    /// Set for this broker at run time.
+    /// A dynamic config of this broker.
     Broker,
-    /// Set for all brokers at run time.
+    /// A dynamic cluster-wide default for all brokers.
     BrokerDefault,
-    /// Set in the broker's file, its environment or on its command line.
+    /// A static config: from the broker's file, environment or command line.
     File,
     /// Not set.
     Default,
@@ -123,7 +123,7 @@ pub(super) async fn topic_configs(
     }
 }
 
-/// Changes of a configuration. Either all of them are made, or none.
+/// Configuration changes. They are atomic: all are applied, or none.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Changes {
@@ -207,7 +207,7 @@ fn check_in_service(node: &Node, id: i32) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// Changes the configuration of a broker at run time, and shows the result.
+/// Changes the dynamic configuration of a broker, and shows the result.
 #[utoipa::path(
     patch,
     path = "/api/v1/brokers/{id}/configs",
@@ -226,7 +226,7 @@ pub(super) async fn change_broker(
     change_brokers(&node, &rights, &id.to_string(), &changes).await
 }
 
-/// Shows the configuration that is set for all brokers at run time.
+/// Shows the dynamic cluster-wide defaults for all brokers.
 #[utoipa::path(
     get,
     path = "/api/v1/brokers/configs",
@@ -239,7 +239,7 @@ pub(super) async fn show_all_brokers(
     Ok(Json(Configs { configs: configs(&node, ResourceType::Broker, "").await? }))
 }
 
-/// Changes the configuration of all brokers at run time, and shows the result.
+/// Changes the dynamic cluster-wide defaults for all brokers, and shows the result.
 ///
 /// Values that are set for a single broker take precedence.
 #[utoipa::path(

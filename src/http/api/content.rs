@@ -37,7 +37,7 @@ pub(super) async fn record_at(
     Ok(read.records.into_iter().next())
 }
 
-/// Reads the key or the value of one message, as the bytes that were written.
+/// Returns the raw bytes of one message's key or value.
 #[utoipa::path(
     get,
     path = "/api/v1/topics/{name}/messages/{partition}/{offset}/{part}",

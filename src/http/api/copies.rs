@@ -55,7 +55,7 @@ pub(super) struct CopyMade {
 /// The copy to a topic.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct CopyOfTopic {
-    /// Null if no node is copying to this topic or has done so lately.
+    /// Null if no node is copying to this topic or has done so recently.
     copy: Option<CopyView>,
 }
 
@@ -67,11 +67,11 @@ struct CopyView {
     state: CopyState,
     /// The reason why it failed.
     reason: Option<String>,
-    /// The node that makes the copy.
+    /// The node that runs the copy.
     node_id: i32,
     /// The number of copied records; null if only the copying node knows it.
     records: Option<u64>,
-    /// The number of offsets to copy in all; null if only the copying node knows it.
+    /// The total number of offsets to copy; null if only the copying node knows it.
     total_offsets: Option<i64>,
     /// The number of offsets that are left.
     left_offsets: i64,
@@ -87,14 +87,14 @@ enum CopyState {
     Failed,
     /// The copying node stopped before the copy was complete.
     CutOff,
-    /// Another node makes the copy, and can tell more about it.
+    /// Another node runs the copy. Ask that node for details.
     Elsewhere,
 }
 
 /// Creates a topic like another one, and optionally copies its records.
 ///
-/// Keys stay in their partitions. Headers, timestamps and tombstones are kept. Offsets are not
-/// copied, nor are those of groups, nor records that are written later.
+/// Keys stay in their partitions. Headers, timestamps and tombstones are kept. Record offsets are not
+/// preserved. Groups' committed offsets are not copied, nor are records that are produced later.
 #[utoipa::path(
     post,
     path = "/api/v1/copies",
@@ -272,7 +272,7 @@ async fn traced(node: &Node, to: &str) -> Result<Option<CopyView>, ApiError> {
 
 /// Stops the copy to a topic. Copied records stay.
 ///
-/// A copy that was cut off is forgotten.
+/// If the copy was interrupted (`cut_off`), its state is discarded.
 #[utoipa::path(
     delete,
     path = "/api/v1/copies/{to}",

@@ -44,7 +44,7 @@ impl StreamEvent for News {
     }
 }
 
-/// Follows the cluster.
+/// Streams cluster events.
 ///
 /// Server-sent events: `cluster` when something has changed, at most once a second, `timeline` for
 /// each event, `throughput` for each sample.

@@ -54,7 +54,7 @@ pub(super) struct ExportParams {
     partition: Option<i32>,
     /// Start at this offset; needs a partition.
     offset: Option<i64>,
-    /// Start at the first message that is not older than this.
+    /// Start at the first message at or after this timestamp.
     timestamp_ms: Option<i64>,
     /// `start`: the oldest first; `end`: the newest first, the default.
     #[param(inline)]
@@ -67,9 +67,9 @@ pub(super) struct ExportParams {
     place: Option<SearchPlace>,
     #[param(inline)]
     case: Option<Case>,
-    /// The path of names to the text in a JSON value, such as `customer.name`.
+    /// The JSON path of the value's field to search, such as `customer.name`.
     json_path: Option<String>,
-    /// The most messages to export; by default all that exist now.
+    /// The maximum number of messages to export; by default all that exist now.
     limit: Option<usize>,
 }
 

@@ -28,11 +28,11 @@ pub(super) struct Features {
 #[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
 struct Feature {
     name: String,
-    /// The cluster's level, by Kafka's name.
+    /// The cluster's finalized feature level, as Kafka names it.
     level: String,
     /// The highest level that all nodes support; null if some node's levels are not known.
     possible: Option<String>,
-    /// True if the level can be raised.
+    /// True if the level can be upgraded.
     can_be_raised: bool,
 }
 
@@ -44,7 +44,7 @@ struct Release {
     release: Option<String>,
 }
 
-/// Shows the features' levels and the release of each node.
+/// Shows the feature levels and the release of each node.
 #[utoipa::path(
     get,
     path = "/api/v1/features",

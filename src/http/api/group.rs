@@ -33,13 +33,13 @@ const PATIENCE: Duration = Duration::from_secs(2);
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct GroupView {
     group_id: String,
-    /// Kafka's name of the group's state.
+    /// The group's state, as Kafka names it.
     state: String,
-    /// `classic`, `consumer` or `streams`; `share` for a queue, of which `/api/v1/queues/{id}` has the offsets.
+    /// `classic`, `consumer`, `streams` or `share`. A share group's offsets are at `/api/v1/queues/{id}`.
     protocol: &'static str,
-    /// The assignor that distributes its partitions.
+    /// The group's partition assignor.
     assignor: String,
-    /// The id of the broker that coordinates it.
+    /// The broker id of the group coordinator.
     coordinator: i32,
     members: Vec<Member>,
     offsets: Vec<GroupOffset>,
@@ -76,13 +76,13 @@ struct AssignedPartition {
 struct GroupOffset {
     topic: String,
     partition: i32,
-    /// The next offset to read; null if nothing is committed.
+    /// The committed offset, which is the next to read; null if there is none.
     committed: Option<i64>,
-    /// One past the last offset; null if the leader did not answer.
+    /// The partition's end offset (high watermark); null if the leader did not answer.
     end: Option<i64>,
-    /// The number of messages still to read.
+    /// The consumer lag, in messages.
     lag: Option<i64>,
-    /// The member that reads the partition.
+    /// The member to which the partition is assigned.
     member_id: Option<String>,
 }
 

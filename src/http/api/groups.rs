@@ -35,12 +35,12 @@ pub(super) struct Groups {
 #[derive(Debug, Serialize, ToSchema)]
 struct GroupSummary {
     group_id: String,
-    /// Kafka's name of the group's state.
+    /// The group's state, as Kafka names it.
     state: String,
     /// `classic`, `consumer`, `streams` or `share`.
     protocol: String,
     members: usize,
-    /// The number of messages still to read; null if it is not known.
+    /// The consumer lag, in messages; null if it is not known.
     lag: Option<i64>,
 }
 
@@ -130,27 +130,27 @@ async fn lags(cluster: &Cluster, visible: &Visible, groups: &[String]) -> BTreeM
     lags.filter_map(|(group, offsets)| Some((group, lag(&offsets, &ends)?))).collect()
 }
 
-/// The groups that have committed offsets in a topic, or use it as a queue.
+/// The groups that have committed offsets in a topic, or consume it as share groups.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Readers {
     groups: Vec<Reader>,
 }
 
-/// A group that reads a topic.
+/// A group that consumes a topic.
 #[derive(Debug, Serialize, ToSchema)]
 struct Reader {
     group_id: String,
-    /// Kafka's name of the group's state.
+    /// The group's state, as Kafka names it.
     state: String,
     /// True for a share group.
     is_queue: bool,
     /// The number of the topic's partitions with committed offsets.
     partitions: usize,
-    /// The number of the topic's messages still to read; null if it is not known.
+    /// The consumer lag in this topic, in messages; null if it is not known.
     lag: Option<i64>,
 }
 
-/// Lists the groups that read a topic, each with its lag in the topic.
+/// Lists the groups that consume a topic, each with its lag in the topic.
 #[utoipa::path(
     get,
     path = "/api/v1/topics/{name}/groups",

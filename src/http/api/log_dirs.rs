@@ -13,13 +13,13 @@ use crate::node::Node;
 use ottla_protocol::messages::describe_log_dirs::DescribeLogDirsResult;
 use ottla_types::ErrorCode;
 
-/// The data directories of all brokers.
+/// The log directories of all brokers.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct LogDirs {
     nodes: Vec<NodeDirs>,
 }
 
-/// The data directories of one broker.
+/// The log directories of one broker.
 #[derive(Debug, Serialize, ToSchema)]
 struct NodeDirs {
     node_id: i32,
@@ -28,17 +28,17 @@ struct NodeDirs {
     directories: Vec<Directory>,
 }
 
-/// A data directory.
+/// A log directory.
 #[derive(Debug, Serialize, ToSchema)]
 struct Directory {
     path: String,
-    /// Kafka's name of the directory's error, if there is one.
+    /// The name of the directory's Kafka error code, if it has an error.
     error: Option<&'static str>,
-    /// True if the directory gets no new replicas.
+    /// True if the directory is cordoned: it gets no new replicas.
     is_cordoned: bool,
     /// The size of its file system, if that is known.
     total_bytes: Option<u64>,
-    /// The space that can still be used there, if it is known.
+    /// The usable space on its file system, if it is known.
     usable_bytes: Option<u64>,
     /// The total size of the logs in it.
     size_bytes: u64,
@@ -46,7 +46,7 @@ struct Directory {
     replicas: usize,
 }
 
-/// Shows the data directories of all brokers.
+/// Shows the log directories of all brokers.
 #[utoipa::path(
     get,
     path = "/api/v1/log-dirs",

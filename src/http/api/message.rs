@@ -41,12 +41,12 @@ pub(super) struct Message {
     pub delay: Option<Box<MessageDelay>>,
 }
 
-/// When share groups get a record.
+/// When a delayed record is delivered to share groups.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
 pub(super) struct MessageDelay {
-    /// As its headers say. A group may have woken or cancelled it.
+    /// The due time according to its headers. A group may have made it due earlier (`wake`), or cancelled it.
     due_ms: Option<i64>,
-    /// Why the headers give no time. Such a record is delivered at once.
+    /// Why the headers give no valid due time. Such a record is delivered at once.
     problem: Option<String>,
 }
 
@@ -68,15 +68,15 @@ pub(super) struct Data {
     text: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     base64: Option<String>,
-    /// The full length, if this is only the beginning.
+    /// The full length, if the data is truncated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     truncated_from_bytes: Option<usize>,
-    /// The content as the schema that it names describes it.
+    /// The content, deserialized with the schema that it refers to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     decoded: Option<Box<Decoded>>,
 }
 
-/// A key or a value, read with its schema.
+/// A key or a value, deserialized with its schema.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub(super) struct Decoded {
     /// The data, as JSON.

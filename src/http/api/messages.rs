@@ -40,7 +40,7 @@ pub(super) struct PageParams {
     pub partition: Option<i32>,
     /// Start at this offset; needs a partition.
     pub offset: Option<i64>,
-    /// Start at the first message that is not older than this.
+    /// Start at the first message at or after this timestamp.
     pub timestamp_ms: Option<i64>,
     /// `start`: the oldest first; `end`: the newest first, the default.
     #[param(inline)]
@@ -283,7 +283,7 @@ impl Node {
     }
 }
 
-/// A message to write.
+/// A message to produce.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewMessage {
@@ -296,7 +296,7 @@ pub(super) struct NewMessage {
     headers: Vec<(String, Option<Data>)>,
 }
 
-/// The position of the written message.
+/// The position of the produced message.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Written {
     partition: i32,
@@ -304,9 +304,9 @@ pub(super) struct Written {
     timestamp_ms: i64,
 }
 
-/// Writes a message.
+/// Produces a message.
 ///
-/// The response comes once all replicas in sync have it.
+/// The response comes once all in-sync replicas have it (acks=all).
 #[utoipa::path(
     post,
     path = "/api/v1/topics/{name}/messages",

@@ -19,12 +19,12 @@ use ottla_client::{ClientFailure, Cluster};
 use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
-/// The new position of a group.
+/// An offset reset for a group.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Reset {
-    /// Only in this topic; null: all topics in which the group has committed offsets, but for the
-    /// internal topics of a streams group.
+    /// Only in this topic; null: all topics in which the group has committed offsets, except the internal
+    /// topics of a streams group.
     topic: Option<String>,
     /// Only these partitions of the topic; null: all.
     #[schema(value_type = Option<Vec<i32>>)]
@@ -35,7 +35,7 @@ pub(super) struct Reset {
     dry_run: bool,
 }
 
-/// The position to continue from.
+/// The position to reset to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 enum Target {
@@ -47,7 +47,7 @@ enum Target {
     Offset(i64),
     /// The committed offset plus this number, which may be negative.
     Shift(i64),
-    /// The first message that is not older than this.
+    /// The first message at or after this timestamp.
     TimestampMs(i64),
 }
 
@@ -66,9 +66,9 @@ struct ResetOffset {
     after: i64,
 }
 
-/// Sets the offsets from which a group continues.
+/// Resets a group's offsets.
 ///
-/// The group must have no members, except for a preview.
+/// The group must have no members, except for a dry run.
 #[utoipa::path(
     post,
     path = "/api/v1/groups/{id}/offsets",

@@ -24,31 +24,31 @@ use ottla_metadata::plan::{
 use ottla_storage::offload;
 use ottla_types::{ErrorCode, NodeId};
 
-/// A plan, and what it costs. Nothing has changed yet.
+/// A reassignment plan and its cost. Nothing has changed yet.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct PlanView {
-    /// The partitions that get other replicas, or have them in another order.
+    /// The partitions whose replicas change or are reordered.
     moves: Vec<Move>,
     /// The bytes that are copied from one broker to another.
     copied_bytes: u64,
-    /// The most bytes that one broker sends or gets. Divided by a limit, this is the least time that all takes.
+    /// The most bytes that any one broker sends or receives. Divide it by the throttle to get the minimum duration.
     busiest_bytes: u64,
-    /// The number of partitions that are copied although nobody knows their size now: more bytes are copied then.
+    /// The number of partitions to copy whose size is unknown now. Their bytes come on top of `copied_bytes`.
     unknown_sizes: usize,
-    /// The number of partitions of which more replicas share a rack than before.
+    /// The number of partitions with worse rack awareness: more of their replicas share a rack than before.
     crowded: usize,
     brokers: Vec<BrokerChange>,
 }
 
-/// Other replicas for a partition.
+/// The reassignment of one partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Move {
     pub topic: String,
     pub partition: i32,
-    /// The brokers that have it now, the preferred leader first.
+    /// The broker ids of the current replicas, the preferred leader first.
     pub from: Vec<i32>,
-    /// The brokers that get it.
+    /// The broker ids of the target replicas.
     pub to: Vec<i32>,
 }
 
@@ -58,11 +58,11 @@ struct BrokerChange {
     node_id: i32,
     before: ShareView,
     after: ShareView,
-    /// The space that can still be used on its disks, if it is known.
+    /// The usable space on its disks, if it is known.
     usable_bytes: Option<u64>,
 }
 
-/// What a broker has.
+/// The load of a broker.
 #[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
 struct ShareView {
     replicas: usize,
@@ -77,15 +77,15 @@ impl From<Share> for ShareView {
     }
 }
 
-/// Where everything of a broker goes.
+/// Where the replicas of a decommissioned broker go.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct Leaving {
-    /// The broker that takes its place; all others by default.
+    /// The replacement broker; by default all other brokers.
     successor: Option<i32>,
 }
 
-/// The wanted size of a topic.
+/// The target replication factor of a topic.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct Replicas {
@@ -94,7 +94,7 @@ pub(super) struct Replicas {
     replicas: u16,
 }
 
-/// Plans how to spread all partitions evenly over the brokers.
+/// Plans a reassignment that balances all partitions across the brokers.
 #[utoipa::path(
     get,
     path = "/api/v1/plans/balance",
@@ -117,7 +117,7 @@ pub(super) async fn balance(
     plan(&node, &visible, make).await
 }
 
-/// Plans how to move everything off a broker, so that it can be switched off.
+/// Plans the decommissioning of a broker: all its replicas move off it, so that it can be shut down.
 #[utoipa::path(
     get,
     path = "/api/v1/plans/without-broker/{id}",
@@ -134,7 +134,7 @@ pub(super) async fn without_broker(
     plan(&node, &visible, move |layout, _| without(layout, NodeId(id), successor.map(NodeId))).await
 }
 
-/// Plans how to give a topic more replicas, or fewer.
+/// Plans a change of a topic's replication factor.
 #[utoipa::path(
     get,
     path = "/api/v1/plans/topics/{name}",

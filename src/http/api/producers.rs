@@ -19,13 +19,13 @@ use ottla_types::ProducerId;
 /// The producers of a topic.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct ProducerList {
-    /// Idempotent and transactional producers, by partition. Others leave no trace.
+    /// Idempotent and transactional producers, by partition. Other producers are not tracked.
     producers: Vec<Producer>,
     /// The partitions whose leader did not answer.
     not_known: Vec<i32>,
 }
 
-/// A producer, as the leader of a partition remembers it.
+/// A producer's state on the leader of a partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
 struct Producer {
     partition: i32,
@@ -33,7 +33,7 @@ struct Producer {
     producer_epoch: i32,
     /// The transactional id, if a coordinator knows the producer.
     transactional_id: Option<String>,
-    /// The sequence number of its last message; null if only its marker is left.
+    /// The sequence number of its last message; null if only its transaction marker is left.
     last_sequence: Option<i32>,
     /// The time of its last message, in milliseconds since the epoch.
     last_at_ms: Option<i64>,
@@ -41,7 +41,7 @@ struct Producer {
     open_since_offset: Option<i64>,
 }
 
-/// Shows the producers that have written to a topic lately.
+/// Shows the producers that have written to a topic recently.
 #[utoipa::path(
     get,
     path = "/api/v1/topics/{name}/producers",

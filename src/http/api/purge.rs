@@ -37,7 +37,7 @@ pub(super) struct Purged {
 #[derive(Debug, Serialize, ToSchema)]
 struct PurgedPartition {
     partition: i32,
-    /// The first offset after the deletion; null if nothing was deleted.
+    /// The log start offset after the deletion; null if nothing was deleted.
     start_offset: Option<i64>,
     /// The reason why nothing was deleted.
     error: Option<ErrorDetail>,

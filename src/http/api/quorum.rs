@@ -16,7 +16,7 @@ use ottla_protocol::messages::describe_quorum::ReplicaState;
 pub(super) struct Quorum {
     leader: Option<i32>,
     term: i32,
-    /// One past the last committed entry.
+    /// The high watermark of the metadata log: one past the last committed entry.
     high_watermark: i64,
     voters: Vec<Member>,
     /// Members without a vote.
@@ -27,11 +27,11 @@ pub(super) struct Quorum {
 #[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
 struct Member {
     node_id: i32,
-    /// One past the last entry; null if it is not known.
+    /// Its log end offset; null if it is not known.
     log_end: Option<i64>,
     /// The number of entries that it lags behind the leader; null if it is not known.
     lag: Option<i64>,
-    /// The last time when it had all entries; null if it is not known.
+    /// The last time it was caught up with the leader; null if it is not known.
     last_caught_up_ms: Option<i64>,
 }
 

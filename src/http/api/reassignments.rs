@@ -31,43 +31,43 @@ pub(super) const MAX_PLAN_BYTES: usize = 32 << 20;
 /// The most partitions that are shown one by one.
 const MAX_SHOWN: usize = 50;
 
-/// The partitions that are getting other replicas.
+/// The partition reassignments in progress.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Reassignments {
     /// The number of these partitions.
     partitions: usize,
-    /// The number of those that were completed since this node has watched.
+    /// The number of partitions that were completed since this node began to track progress.
     done_partitions: usize,
-    /// The bytes that were copied, as far as this node has watched.
+    /// The bytes copied since this node began to track progress.
     copied_bytes: u64,
     /// The bytes that are still to be copied.
     left_bytes: u64,
-    /// By how much `left_bytes` shrinks a second; null if this is not known yet, or nothing is copied.
+    /// The rate at which `left_bytes` shrinks per second; null if it is not known yet, or nothing is being copied.
     bytes_per_s: Option<u64>,
     /// The estimated time until all is copied; null if it is not known.
     left_s: Option<u64>,
-    /// The limit for the copying of each broker, in bytes per second. It may have outlasted what it was set for.
+    /// The replication throttle of each broker, in bytes per second. It may be left over from an earlier reassignment.
     throttle: Option<i64>,
-    /// The brokers that are to get replicas, but are out of service.
+    /// The brokers that should get replicas, but are out of service.
     waits_for: Vec<i32>,
-    /// Those with the most bytes to copy, at most 50.
+    /// The partitions with the most bytes to copy, at most 50.
     largest: Vec<Moving>,
 }
 
-/// A partition that is getting other replicas.
+/// A partition that is being reassigned.
 #[derive(Debug, Serialize, ToSchema)]
 struct Moving {
     topic: String,
     partition: i32,
-    /// The brokers that get a replica.
+    /// The brokers on which a replica is being added.
     adding: Vec<i32>,
-    /// The brokers that lose theirs.
+    /// The brokers from which a replica is being removed.
     removing: Vec<i32>,
     /// The bytes that are still to be copied; null if that is not known.
     left_bytes: Option<u64>,
 }
 
-/// Shows which partitions are getting other replicas, and how far they are.
+/// Lists the ongoing partition reassignments and their progress.
 #[utoipa::path(
     get,
     path = "/api/v1/reassignments",
@@ -163,19 +163,19 @@ fn limit(image: &Image) -> Option<i64> {
     rates.filter_map(|rate| rate.parse().ok()).min()
 }
 
-/// A plan to carry out.
+/// A reassignment plan to execute.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Wanted {
-    /// The moves, as the plan has them.
+    /// The `moves` of the plan.
     #[schema(min_items = 1)]
     moves: Vec<Move>,
-    /// The most bytes per second that each broker may copy. The limit ends with the last move.
+    /// The replication throttle of each broker, in bytes per second. It is removed when the last move ends.
     #[schema(minimum = 1)]
     throttle: Option<i64>,
 }
 
-/// What has begun.
+/// The result of starting or cancelling reassignments.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Outcome {
     /// The number of partitions that were changed.
@@ -191,9 +191,9 @@ struct RefusedMove {
     error: ErrorDetail,
 }
 
-/// Carries out a plan. It is refused if the cluster has changed since it was made.
+/// Executes a reassignment plan. It is refused if the cluster has changed since the plan was made.
 ///
-/// The partitions are served all the time. They give up the old replicas once the new ones are in sync.
+/// The partitions stay available. Their old replicas are removed once the new ones are in sync.
 #[utoipa::path(
     post,
     path = "/api/v1/reassignments",
@@ -298,16 +298,16 @@ fn checked(layout: &Layout, moves: &[Move]) -> Result<NewReplicas, ApiError> {
     Ok(new)
 }
 
-/// Another limit.
+/// A new replication throttle.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewLimit {
-    /// The most bytes per second that each broker may copy; null for no limit.
+    /// The replication throttle of each broker, in bytes per second; null for no throttle.
     #[schema(minimum = 1)]
     throttle: Option<i64>,
 }
 
-/// Changes the limit of the copying that is under way, or takes it away.
+/// Changes or removes the replication throttle of the ongoing reassignments.
 #[utoipa::path(
     patch,
     path = "/api/v1/reassignments",
@@ -371,8 +371,7 @@ fn nothing_moves() -> ApiError {
     ApiError::kafka(ErrorCode::NoReassignmentInProgress, "no partition is getting other replicas")
 }
 
-/// Cancels everything that is under way: the partitions keep the replicas that they had before. Partitions that are
-/// completed stay as they are.
+/// Cancels all ongoing reassignments: their partitions keep the original replicas. Completed ones are not rolled back.
 #[utoipa::path(
     delete,
     path = "/api/v1/reassignments",

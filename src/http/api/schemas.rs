@@ -22,14 +22,14 @@ const MOST_VERSIONS: usize = 20;
 /// The schemas of a topic.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct TopicSchemas {
-    /// The subjects whose names begin with the topic's.
+    /// The subjects whose names begin with the topic's name and a hyphen.
     subjects: Vec<Subject>,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
 struct Subject {
     name: String,
-    /// The compatibility that new versions must have.
+    /// The compatibility level that new versions must meet.
     compatibility: String,
     /// The latest first, at most 20.
     versions: Vec<SchemaView>,
@@ -42,11 +42,11 @@ struct SchemaView {
     id: i32,
     #[serde(rename = "type")]
     schema_type: &'static str,
-    /// The schema, laid out in lines.
+    /// The schema, pretty-printed.
     text: String,
-    /// Why readers with this version do not understand records of the one before.
+    /// Backward incompatibilities: why readers with this version cannot read records of the previous one.
     cannot_read_earlier: Vec<String>,
-    /// Why readers with the one before do not understand records of this version.
+    /// Forward incompatibilities: why readers with the previous version cannot read records of this one.
     unreadable_for_earlier: Vec<String>,
 }
 

@@ -23,13 +23,13 @@ pub(super) struct SearchParams {
     /// `oldest`: each partition from its beginning, the default; `newest`: from its end.
     #[param(inline)]
     pub order: Option<Order>,
-    /// The path of names to the text in a JSON value, such as `customer.name`.
+    /// The JSON path of the value's field to search, such as `customer.name`.
     pub json_path: Option<String>,
     /// Only this partition.
     pub partition: Option<i32>,
-    /// Only messages that are not older than this.
+    /// Only messages at or after this timestamp.
     pub from_ms: Option<i64>,
-    /// The most matches to return: 100 by default, at most 1000.
+    /// The maximum number of matches: 100 by default, at most 1000.
     pub limit: Option<usize>,
 }
 

@@ -20,7 +20,7 @@ use ottla_types::NodeId;
 /// The longest wait for a broker. The rest is shown without it if it takes longer.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// The tiers of a topic.
+/// The tiered storage status of a topic.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct StorageView {
     /// True if the topic has `remote.storage.enable=true`.
@@ -28,9 +28,9 @@ pub(super) struct StorageView {
     partitions: Vec<PartitionTiers>,
     /// The partitions whose leader did not answer.
     not_known: Vec<i32>,
-    /// Sentences about what fails or waits. Each names its partition.
+    /// Warnings about what fails or is pending. Each names its partition.
     notices: Vec<String>,
-    /// The brokers that have a store.
+    /// The brokers that have remote storage.
     brokers: Vec<BrokerStore>,
 }
 
@@ -39,11 +39,11 @@ pub(super) struct StorageView {
 struct PartitionTiers {
     partition: i32,
     leader: i32,
-    /// The first offset in either tier.
+    /// The log start offset: the first offset in either tier.
     start_offset: i64,
-    /// The first offset on the leader's disk.
+    /// The local log start offset: the first offset on the leader's disk.
     local_start_offset: i64,
-    /// One past the last offset.
+    /// The log end offset.
     end_offset: i64,
     /// The size of the leader's local log.
     local_bytes: i64,
@@ -51,24 +51,24 @@ struct PartitionTiers {
     remote: Option<RemoteTier>,
 }
 
-/// The objects of a partition.
+/// The objects of a partition in remote storage.
 #[derive(Debug, Serialize, ToSchema)]
 struct RemoteTier {
     /// One past the last remote offset; `start_offset` if there is none.
     end_offset: i64,
     objects: i64,
     size_bytes: i64,
-    /// The sealed segments that are not uploaded yet.
+    /// The number of closed segments that are not uploaded yet.
     pending_segments: i64,
     pending_bytes: i64,
     /// The objects whose deletion has begun.
     deleting_objects: i64,
     deleting_bytes: i64,
-    /// The objects that are not read: mostly those with records that an unclean election has dropped.
+    /// The objects that are not read: mostly those with records that were lost in an unclean leader election.
     diverged_objects: i64,
 }
 
-/// The requests of one broker to its store, for all topics, since the broker started. Every attempt counts.
+/// One broker's requests to remote storage, for all topics, since the broker started. Every attempt counts.
 #[derive(Debug, Serialize, ToSchema)]
 struct BrokerStore {
     node_id: i32,
@@ -82,7 +82,7 @@ struct BrokerStore {
     failed: i64,
     uploaded_bytes: i64,
     downloaded_bytes: i64,
-    /// The size of what the broker's cache holds now.
+    /// The current size of the broker's cache.
     cache_bytes: i64,
 }
 

@@ -11,20 +11,21 @@ use ottla_client::streams::processors;
 use ottla_client::streams::topology::GroupTopology;
 use ottla_metadata::Image;
 
-/// The application behind a streams group.
+/// The Kafka Streams application of a streams group.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct StreamsView {
-    /// What keeps the group from working well, in sentences.
+    /// The group's problems, as text.
     problems: Vec<String>,
     instances: Vec<StreamsInstance>,
     topology_epoch: i32,
     subtopologies: Vec<StreamsSubtopology>,
     internal_topics: Vec<StreamsInternalTopic>,
-    /// The sources, processors and sinks, as Kafka Streams writes them; null if no member has sent them.
+    /// The topology description (sources, processors and sinks) in Kafka Streams' format; null if no member
+    /// has sent it.
     description: Option<String>,
 }
 
-/// One process of the application.
+/// An instance (one process) of the application.
 #[derive(Debug, Serialize, ToSchema)]
 struct StreamsInstance {
     process_id: String,
@@ -32,36 +33,36 @@ struct StreamsInstance {
     /// Its application.server, for interactive queries.
     endpoint: Option<String>,
     rack: Option<String>,
-    /// Its client tags, by which standby tasks are spread.
+    /// Its client tags, used to distribute standby tasks.
     tags: BTreeMap<String, String>,
     members: Vec<StreamsThread>,
 }
 
-/// A member with its tasks.
+/// A stream thread (a group member) with its tasks.
 #[derive(Debug, Serialize, ToSchema)]
 struct StreamsThread {
     member_id: String,
     client_id: String,
     /// The group.instance.id, if it is a static member.
     instance_id: Option<String>,
-    /// It processes their records.
+    /// The active tasks: it processes their records.
     active: Vec<StreamsTask>,
-    /// It keeps a copy of their state.
+    /// The standby tasks: it keeps a copy of their state.
     standby: Vec<StreamsTask>,
-    /// It builds a copy of their state, in order to take them over.
+    /// The warm-up tasks: it restores their state in order to take them over.
     warmup: Vec<StreamsTask>,
 }
 
-/// One partition of a subtopology.
+/// A task: one partition of a subtopology.
 #[derive(Debug, Serialize, ToSchema)]
 struct StreamsTask {
     subtopology: String,
     partition: i32,
-    /// The changelog records that the member's state lacked at its last report; null if it has not said.
+    /// The lag of the member's state in changelog records, as of its last report; null if it has not reported it.
     lag: Option<i64>,
 }
 
-/// A part of the topology, by its topics.
+/// A subtopology with its topics.
 #[derive(Debug, Serialize, ToSchema)]
 struct StreamsSubtopology {
     id: String,
@@ -71,7 +72,7 @@ struct StreamsSubtopology {
     changelog_topics: Vec<String>,
 }
 
-/// A topic that the brokers create for the application.
+/// An internal topic that the brokers create for the application.
 #[derive(Debug, Serialize, ToSchema)]
 struct StreamsInternalTopic {
     name: String,

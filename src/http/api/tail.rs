@@ -43,7 +43,7 @@ impl StreamEvent for TailEvent {
     }
 }
 
-/// Follows a topic.
+/// Tails a topic.
 ///
 /// Server-sent events: `message` for each new message, and `failed` if the stream ends because of
 /// an error.

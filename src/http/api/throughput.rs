@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(3);
 /// The interval between checks for a new sample. Samples are taken every five seconds.
 const PAUSE: Duration = Duration::from_millis(2_500);
 
-/// The cluster's traffic over time.
+/// The cluster's throughput over time.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Throughput {
     /// The time between two samples.
@@ -29,7 +29,7 @@ pub(super) struct Throughput {
     samples: Vec<Sample>,
 }
 
-/// The traffic of all brokers together, per second.
+/// The total throughput of all brokers, per second.
 #[derive(Debug, Clone, Copy, Serialize, ToSchema)]
 pub(super) struct Sample {
     at_ms: i64,
@@ -67,7 +67,7 @@ impl Node {
     }
 }
 
-/// Shows the cluster's traffic in the last half hour.
+/// Shows the cluster's throughput in the last half hour.
 #[utoipa::path(
     get,
     path = "/api/v1/throughput",

@@ -33,7 +33,7 @@ pub(super) struct TimelineParams {
     /// event, which has the id of the last of them. Has no effect together with `topic`.
     #[serde(default)]
     bursts: bool,
-    /// The most events to return: 200 by default, at most 1000.
+    /// The maximum number of events: 200 by default, at most 1000.
     limit: Option<usize>,
 }
 

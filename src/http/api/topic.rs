@@ -29,7 +29,7 @@ pub(super) struct TopicView {
     name: String,
     topic_id: String,
     internal: bool,
-    /// The addresses of the cluster from which it is mirrored; null if it takes producers.
+    /// The bootstrap servers of the cluster from which it is mirrored; null if it accepts produce requests.
     mirrored_from: Option<String>,
     partitions: Vec<PartitionView>,
     /// The topic's configuration, including defaults.
@@ -44,19 +44,19 @@ struct PartitionView {
     leader_epoch: i32,
     /// The brokers with a replica, the preferred leader first.
     replicas: Vec<i32>,
-    /// The replicas in sync.
+    /// The in-sync replicas (ISR).
     isr: Vec<i32>,
-    /// The replicas outside the ISR that may still be elected as leader (KIP-966).
+    /// The eligible leader replicas (ELR, KIP-966): outside the ISR, but they may still be elected as leader.
     eligible: Vec<i32>,
     /// The replicas that a reassignment adds.
     adding: Vec<i32>,
-    /// The replicas that it removes once the added ones are in sync.
+    /// The replicas that a reassignment removes once the added ones are in sync.
     removing: Vec<i32>,
-    /// The replicas whose disk is offline.
+    /// The replicas whose log directory is offline.
     offline_replicas: Vec<i32>,
-    /// The first offset; null if the leader did not answer.
+    /// The log start offset; null if the leader did not answer.
     start_offset: Option<i64>,
-    /// One past the last committed offset; null if the leader did not answer.
+    /// The high watermark; null if the leader did not answer.
     end_offset: Option<i64>,
     /// The size of the leader's log; null if the leader did not answer.
     size_bytes: Option<u64>,

@@ -29,11 +29,11 @@ struct TopicSummary {
     name: String,
     /// True if it is an internal topic of the brokers.
     internal: bool,
-    /// True if it is mirrored from another cluster, and takes no producers yet.
+    /// True if it is mirrored from another cluster, and does not accept produce requests yet.
     mirrored: bool,
     partitions: usize,
     replication_factor: usize,
-    /// The number of partitions with replicas that are not in sync.
+    /// The number of under-replicated partitions.
     under_replicated: usize,
     /// The number of partitions without a leader.
     offline: usize,
@@ -78,9 +78,9 @@ pub(super) struct NewTopicBody {
     name: String,
     /// The number of partitions; null: as in num.partitions.
     partitions: Option<i32>,
-    /// The number of replicas; null: as in default.replication.factor.
+    /// The replication factor; null: as in default.replication.factor.
     replication_factor: Option<i16>,
-    /// The topic's own configuration.
+    /// The topic's configuration overrides.
     #[serde(default)]
     configs: BTreeMap<String, String>,
 }
@@ -142,7 +142,7 @@ pub(super) async fn delete(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The new size of a topic.
+/// The new partition count of a topic.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Growth {

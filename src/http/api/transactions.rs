@@ -28,18 +28,18 @@ pub(super) struct OpenTransactions {
 #[derive(Debug, Serialize, ToSchema)]
 struct Waiting {
     partition: i32,
-    /// The offset of its first message: readers of committed messages get no further.
+    /// The offset of its first message. `read_committed` consumers cannot read past it.
     offset: i64,
     producer_id: i64,
-    /// Null if no coordinator knows the transaction: then it never ends by itself.
+    /// Null if no coordinator knows the transaction. It is then a hanging transaction, and never ends by itself.
     transactional_id: Option<String>,
     /// The time when it began, in milliseconds since the epoch.
     since_ms: Option<i64>,
-    /// All this in a sentence.
+    /// A summary in one sentence.
     explanation: String,
 }
 
-/// Shows the transactions at which readers of committed messages of a topic wait.
+/// Shows the open transactions that block `read_committed` consumers of a topic.
 #[utoipa::path(
     get,
     path = "/api/v1/topics/{name}/transactions",
@@ -66,7 +66,7 @@ pub(super) struct Interruptions {
     interruptions: Vec<Interruption>,
 }
 
-/// An aborted transaction or a fenced producer, or several alike in a row.
+/// An aborted transaction or a fenced producer, or several similar ones in a row.
 #[derive(Debug, Serialize, ToSchema)]
 struct Interruption {
     transactional_id: String,

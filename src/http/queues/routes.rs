@@ -35,13 +35,13 @@ const MAX_JSON_BYTES: usize = 8 << 20;
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct FetchParams {
-    /// The most records: 1 by default, at most 500.
+    /// The maximum number of records: 1 by default, at most 500.
     max_records: Option<usize>,
-    /// The longest wait for the first record in milliseconds: 1,000 by default, at most 30,000.
+    /// The maximum wait for the first record in milliseconds: 1,000 by default, at most 30,000.
     timeout: Option<u64>,
     /// The format of values: string (the default), json, binary, avro, jsonschema or protobuf.
     format: Option<String>,
-    /// The format of keys, if it is another one.
+    /// The format of keys, if it differs from that of values.
     key_format: Option<String>,
 }
 
@@ -86,8 +86,8 @@ struct Fetched {
     warning: Option<String>,
 }
 
-/// Takes records of a topic for a share group. Each has a receipt, and is locked for the caller until it
-/// is settled or the lock ends.
+/// Fetches records of a topic for a share group. Each has a receipt, and is locked for the caller until it is
+/// acknowledged, released or rejected, or the acquisition lock expires.
 #[utoipa::path(
     post,
     path = "/queues/{group}/{topic}/fetch",
@@ -163,17 +163,17 @@ fn unwritable(error: serde_json::Error) -> RestError {
     RestError::new(500, error.to_string())
 }
 
-/// What becomes of records.
+/// The acknowledgement type.
 #[derive(Debug, Clone, Copy, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Settlement {
-    /// They are done.
+    /// The records were processed successfully.
     Acknowledge,
-    /// They are to be delivered again.
+    /// The records are to be redelivered.
     Release,
-    /// They cannot be processed. They go to the group's dead-letter topic, if it has one.
+    /// The records cannot be processed. They go to the group's dead-letter queue (DLQ), if it has one.
     Reject,
-    /// The work goes on: the time of their locks begins anew.
+    /// The records are still being processed. Their acquisition locks are renewed.
     Renew,
 }
 
@@ -188,7 +188,7 @@ impl Settlement {
     }
 }
 
-/// The records to settle.
+/// The receipts of the records to acknowledge, release, reject or renew.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ReceiptList {
@@ -212,7 +212,8 @@ struct FailedReceipt {
     error: RestError,
 }
 
-/// Settles fetched records by their receipts, each by itself. The status is that of the first failure.
+/// Acknowledges, releases, rejects or renews fetched records. Each receipt has its own result. The status is
+/// that of the first failure.
 #[utoipa::path(
     post,
     path = "/queues/{group}/{topic}/{settlement}",

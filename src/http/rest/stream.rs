@@ -54,7 +54,7 @@ struct Produced<'a> {
     path = "/v3/clusters/{cluster_id}/topics/{topic}/records",
     tag = "REST Proxy v3",
     params(("cluster_id" = String, Path), ("topic" = String, Path)),
-    responses((status = 200, description = "The place or the error of each record"), (status = "default", description = "An error_code and a message"))
+    responses((status = 200, description = "The offset or the error of each record"), (status = "default", description = "An error_code and a message"))
 )]
 pub(super) async fn produce(
     State(node): State<Arc<Node>>,

@@ -149,7 +149,7 @@ pub(super) struct LogEnds {
     end_offset: i64,
 }
 
-/// Shows the first offset of a partition, and the one after its last.
+/// Shows the beginning and end offsets of a partition.
 #[utoipa::path(
     get,
     path = "/topics/{topic}/partitions/{partition}/offsets",
@@ -179,7 +179,7 @@ pub(super) struct Brokers {
     brokers: Vec<i32>,
 }
 
-/// Lists the ids of the brokers that are in service.
+/// Lists the ids of the live (unfenced) brokers.
 #[utoipa::path(get, path = "/brokers", tag = "REST Proxy v2", responses((status = 200), (status = "default", description = "An error_code and a message")))]
 pub(super) async fn brokers(State(node): State<Arc<Node>>) -> V2<Brokers> {
     let image = node.image();

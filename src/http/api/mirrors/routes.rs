@@ -23,13 +23,13 @@ use ottla_types::TopicId;
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub(in crate::api) struct MirrorsParams {
-    /// True for the figures of each partition.
+    /// True to include per-partition details.
     #[serde(default)]
     #[param(required = false)]
     partitions: bool,
 }
 
-/// Shows how far each mirrored topic and group is, and what is not taken along.
+/// Shows the progress of each mirrored topic and group, and what is not migrated.
 #[utoipa::path(
     get,
     path = "/api/v1/mirrors",
@@ -72,17 +72,17 @@ pub(in crate::api) async fn show(
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(in crate::api) struct PromotionBody {
-    /// Names in which `*` stands for any characters; null: all topics, and the mirror takes no new ones.
+    /// Topic names, with `*` as a wildcard. Null: all topics, and the mirror adds no new ones.
     topics: Option<Vec<String>>,
-    /// True to go ahead without what is missing.
+    /// True to force the promotion, without waiting for what is missing.
     #[serde(default)]
     now: bool,
-    /// True to change nothing, and to compare nothing.
+    /// True for a dry run: nothing is changed or compared.
     #[serde(default)]
     dry_run: bool,
 }
 
-/// How far a promotion is.
+/// The progress of a promotion.
 #[derive(Debug, Serialize, ToSchema)]
 pub(in crate::api) struct PromotionView {
     state: PromotionState,
@@ -90,7 +90,7 @@ pub(in crate::api) struct PromotionView {
     /// What it waits for. With `now`: what it leaves behind or aborts.
     missing: Vec<MissingView>,
     warnings: Vec<String>,
-    /// True while it waits for the search for missed tombstones, which reads compacted topics on both sides.
+    /// True while it waits for the search for missed tombstones, which reads compacted topics on both clusters.
     comparing: bool,
 }
 
@@ -102,12 +102,12 @@ enum PromotionState {
     Waiting,
     /// It would begin, but this is a dry run.
     Ready,
-    /// The brokers complete it, or go back to mirroring if the source gets more records.
+    /// The brokers are completing it. They resume mirroring if the source gets more records.
     Promoting,
     Promoted,
 }
 
-/// Something that a promotion lacks.
+/// Something that blocks a promotion.
 #[derive(Debug, Serialize, ToSchema)]
 struct MissingView {
     sentence: String,
@@ -115,7 +115,7 @@ struct MissingView {
     lasting: bool,
 }
 
-/// Begins to make mirrored topics writable, if nothing is missing. Repeat it until they are promoted.
+/// Starts to promote mirrored topics (make them writable), if nothing is missing. Repeat it until they are promoted.
 #[utoipa::path(
     post,
     path = "/api/v1/mirrors/promotion",
@@ -168,7 +168,7 @@ pub(in crate::api) async fn promote(
     }))
 }
 
-/// Forgets a source whose topics are all promoted. Its groups' offsets are no longer copied.
+/// Stops mirroring a source cluster whose topics are all promoted. Its groups' offsets are no longer copied.
 #[utoipa::path(
     delete,
     path = "/api/v1/mirrors/sources/{cluster_id}",

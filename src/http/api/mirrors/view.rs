@@ -27,7 +27,7 @@ pub struct MirrorsView {
 pub struct SourceView {
     pub cluster_id: String,
     pub bootstrap_servers: String,
-    /// The topics that are mirrored when they appear there. `*` stands for any characters.
+    /// Patterns of topics to mirror when they appear on the source. `*` is a wildcard.
     pub topic_patterns: Vec<String>,
     pub excluded_topics: Vec<String>,
     pub group_patterns: Vec<String>,
@@ -36,32 +36,32 @@ pub struct SourceView {
     pub contact_age_ms: Option<u64>,
     /// The groups with offsets in mirrored topics.
     pub groups: Vec<MirroredGroupView>,
-    /// What it has and this cluster does not get, a sentence each.
+    /// What is not migrated from the source, one sentence each.
     pub not_taken_along: Vec<String>,
-    /// Why the last promotion was given up, if it was.
+    /// Why the last promotion was aborted, if it was.
     pub promotion_given_up: Option<String>,
 }
 
-/// A group of the source.
+/// A group on the source cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
 pub struct MirroredGroupView {
     pub group_id: String,
     pub state: MirroredGroupState,
     /// The number of mirrored partitions in which it has offsets.
     pub partitions: i32,
-    /// True if it has members at the source.
+    /// True if it has members on the source cluster.
     pub active_at_source: bool,
 }
 
-/// Whether a group's offsets are here.
+/// Whether a group's offsets are synced to this cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum MirroredGroupState {
-    /// It has the same offsets here.
+    /// It has the same offsets on this cluster.
     Copied,
-    /// Some of its offsets lie beyond the records that are here.
+    /// Some of its offsets are beyond the records mirrored so far.
     Behind,
-    /// It is in use here, and left alone.
+    /// It is in use on this cluster, so its offsets are not changed.
     InUseHere,
     /// Its offsets cannot be copied.
     Failed,
@@ -74,40 +74,40 @@ pub struct MirroredTopicView {
     pub source_cluster_id: String,
     pub state: MirroredTopicState,
     pub partition_count: i32,
-    /// The offsets that the source has and this cluster lacks; null if not known, and after promotion.
+    /// The mirror lag in offsets; null if it is not known, and after promotion.
     pub records_behind: Option<i64>,
-    /// The time by which its slowest partition is behind; null likewise.
+    /// The time lag of its slowest partition; null if it is not known, and after promotion.
     pub behind_ms: Option<u64>,
-    /// True if every leader takes records from producers.
+    /// True if every leader accepts records from producers.
     pub writable: bool,
     /// The partitions whose leaders answered. Empty unless they were requested.
     pub partitions: Vec<MirroredPartitionView>,
 }
 
-/// How far a topic is on its way here.
+/// The migration state of a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum MirroredTopicState {
     Mirroring,
-    /// A partition gets no more records, because it differs from the source's.
+    /// Mirroring of a partition has halted, because it has diverged from the source.
     Halted,
     Promoting,
     Promoted,
 }
 
-/// A partition. What its leader does not know is null.
+/// A partition. Fields that its leader does not know are null.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
 pub struct MirroredPartitionView {
     pub partition: i32,
     pub leader: i32,
     pub start_offset: i64,
-    /// One past the last committed offset here.
+    /// The high watermark on this cluster.
     pub end_offset: i64,
     pub source_start_offset: Option<i64>,
     pub source_end_offset: Option<i64>,
     pub records_behind: Option<i64>,
     pub behind_ms: Option<u64>,
-    /// Where the mirrored records end, from the promotion on.
+    /// The end offset of the mirrored records. Set from the promotion on.
     pub mirrored_end_offset: Option<i64>,
     pub halted: bool,
     pub problem: Option<String>,
@@ -120,11 +120,11 @@ pub struct MirrorProblem {
     pub sentence: String,
 }
 
-/// Where a problem lies.
+/// The kind of a mirror problem.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum MirrorProblemKind {
-    /// Partitions differ from the source's. Waiting does not help.
+    /// Partitions have diverged from the source. Waiting does not help.
     Halted,
     Source,
     Partition,

@@ -35,20 +35,20 @@ pub(crate) struct RedriveView {
     /// The reason why it failed.
     reason: Option<String>,
     is_dry_run: bool,
-    /// The most letters per second.
+    /// The maximum number of dead letters per second.
     rate: u32,
-    /// The letters that are back in their sources; in a dry run, those that would be sent.
+    /// The number of dead letters redriven to their source topics; in a dry run, those that would be.
     sent: u64,
     skipped: u64,
-    /// The first letters that were skipped.
+    /// The first dead letters that were skipped.
     skips: Vec<SkippedLetter>,
-    /// The first topics that letters went to. Every group that reads there gets them.
+    /// The first topics that dead letters were redriven to. Every group that consumes these topics gets them.
     topics: Vec<String>,
-    /// The letters that were not searched, because their originals cannot be read.
+    /// The number of dead letters that were not searched, because their original records cannot be read.
     unsearched: u64,
-    /// Partitions of the dead-letter topic that were left out, because they have no leader.
+    /// Partitions of the DLQ topic that were skipped, because they have no leader.
     unreadable: Vec<i32>,
-    /// The offsets of the dead-letter topic to go through, and those that are left.
+    /// The total number of offsets to scan in the DLQ topic. `left_offsets` has those that remain.
     total_offsets: i64,
     left_offsets: i64,
 }
@@ -77,12 +77,12 @@ pub(super) enum RedriveState {
     #[default]
     Running,
     Done,
-    /// A user stopped it; a dry run, its limit of time.
+    /// A user stopped it, or a dry run reached its time limit.
     Stopped,
     Failed,
 }
 
-/// A letter that was not sent back.
+/// A dead letter that was not redriven.
 #[derive(Debug, Clone, Serialize, ToSchema)]
 struct SkippedLetter {
     letter: String,

@@ -35,12 +35,12 @@ const PAGE_TIME: Duration = Duration::from_secs(2);
 /// The most characters shown of the reason in a letter.
 const MAX_REASON: usize = 1_000;
 
-/// A choice among a queue's letters.
+/// A filter for the dead letters of a share group.
 #[derive(Debug, Default, Deserialize, IntoParams, ToSchema)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub(in crate::api) struct LetterFilter {
-    /// Only letters whose record has this text. Case is ignored unless `case` is `exact`.
+    /// Only dead letters whose record contains this text. Case is ignored unless `case` is `exact`.
     query: Option<String>,
     /// The part of the record to search.
     #[serde(rename = "in")]
@@ -50,55 +50,55 @@ pub(in crate::api) struct LetterFilter {
     #[param(inline)]
     #[schema(inline)]
     case: Option<Case>,
-    /// The path of names to the text in a JSON value, such as `customer.name`.
+    /// The JSON path of the value's field to search, such as `customer.name`.
     json_path: Option<String>,
-    /// Only letters that came from this topic.
+    /// Only dead letters from this source topic.
     source: Option<String>,
-    /// Only letters from this time on.
+    /// Only dead letters at or after this timestamp.
     from_ms: Option<i64>,
-    /// True to include letters that were sent back.
+    /// True to include dead letters that were redriven.
     redriven: Option<bool>,
     /// Only for the list: `next` of the previous response.
     page: Option<String>,
-    /// Only for the list: the number of letters, 50 by default and at most 500.
+    /// Only for the list: the number of dead letters, 50 by default and at most 500.
     limit: Option<usize>,
 }
 
-/// Letters, partition by partition, the oldest first.
+/// A page of dead letters, partition by partition, the oldest first.
 #[derive(Debug, Serialize, ToSchema)]
 pub(in crate::api) struct LetterPage {
     letters: Vec<LetterView>,
     /// The value of `page` for the next request; null at the end. A page may be empty before that.
     next: Option<String>,
-    /// The offsets of the dead-letter topic behind this page.
+    /// The number of offsets that remain in the DLQ topic after this page.
     left_offsets: i64,
-    /// The letters that were not searched, because their originals cannot be read.
+    /// The number of dead letters that were not searched, because their original records cannot be read.
     unsearched: u64,
-    /// Partitions that have no leader now. Their letters are missing.
+    /// Partitions that have no leader now. Their dead letters are missing.
     unreadable: Vec<i32>,
 }
 
 /// A dead letter.
 #[derive(Debug, Serialize, ToSchema)]
 pub(in crate::api) struct LetterView {
-    /// Its `partition:offset` in the dead-letter topic.
+    /// Its `partition:offset` in the DLQ topic.
     letter: String,
     died_at_ms: i64,
     source: Option<LetterSource>,
-    /// False if the letter has only headers, so that `message` is the original.
+    /// False if the dead letter has only headers. Then `message` is the original record.
     is_copy: bool,
-    /// True if this letter was sent back.
+    /// True if this dead letter was redriven.
     is_redriven: bool,
-    /// How often its record was sent back before it died this time.
+    /// How many times its record was redriven before this failure.
     redrives: u32,
-    /// The record that died, without the letter's own headers. Partition and offset are those at which it
-    /// was read, the time is the letter's.
+    /// The failed record, without the DLQ headers. Partition and offset are those at which it was read. The
+    /// timestamp is the dead letter's.
     message: Option<Message>,
     /// Why there is no `message`.
     problem: Option<String>,
 }
 
-/// Where a record died, and why.
+/// The source of a dead letter, and why its record failed.
 #[derive(Debug, Serialize, ToSchema)]
 struct LetterSource {
     topic: String,
@@ -180,7 +180,7 @@ pub(super) async fn scan(
 
 /// Lists or searches the dead letters of a share group.
 ///
-/// Where a letter has only headers, its original is read from the source.
+/// If a dead letter has only headers, its original record is read from the source topic.
 #[utoipa::path(
     get,
     path = "/api/v1/queues/{id}/letters",

@@ -33,14 +33,14 @@ pub(in crate::api) struct Queues {
 #[derive(Debug, Default, Serialize, ToSchema)]
 struct QueueSummary {
     group_id: String,
-    /// Kafka's name of the group's state.
+    /// The group's state, as Kafka names it.
     state: String,
     members: Option<usize>,
     topics: Vec<String>,
     counts: QueueCounts,
-    /// The number of partitions that deliver nothing although records wait.
+    /// The number of stalled partitions: they deliver nothing although records are waiting.
     standstills: usize,
-    /// The letters in its dead-letter topic that were not sent back, of all groups that use it.
+    /// The number of dead letters in its DLQ topic that were not redriven, of all groups that use the topic.
     dead_letters: Option<i64>,
 }
 

@@ -30,37 +30,38 @@ const PATIENCE: Duration = Duration::from_secs(2);
 #[derive(Debug, Serialize, ToSchema)]
 pub(in crate::api) struct QueueView {
     group_id: String,
-    /// Kafka's name of the group's state.
+    /// The group's state, as Kafka names it.
     state: String,
-    /// The id of the broker that coordinates it.
+    /// The broker id of the group coordinator.
     coordinator: i32,
-    /// The pauses after the first, second and further failed deliveries of a record. The last one stands
-    /// for all later ones. Without any, a record comes again at once.
+    /// The retry backoff after the first, second and further failed deliveries of a record. The last value
+    /// applies to all later ones. If the list is empty, a record is redelivered at once.
     backoff_ms: Vec<u32>,
-    /// True if the records of one key are in flight one after the other.
+    /// True for per-key ordering: the records of one key are in flight one at a time.
     orders_keys: bool,
     counts: QueueCounts,
     partitions: Vec<QueuePartitionView>,
     members: Vec<QueueMember>,
-    /// Null if the group drops the records that it gives up.
+    /// Null if the group has no dead-letter queue (DLQ), and drops records that are rejected or reach the
+    /// delivery limit.
     dead_letters: Option<LetterTopic>,
 }
 
-/// The records of a queue, or of one partition. Null stands for what is not known.
+/// The record counts of a share group, or of one partition. Null means unknown.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 pub(super) struct QueueCounts {
-    /// The offsets that no member holds, that are not done, and that do not sleep.
+    /// The backlog: offsets that are not in flight, done or delayed.
     waiting: Option<i64>,
-    /// The records that members hold.
+    /// The records that members have acquired.
     in_flight: Option<i64>,
-    /// Those of both whose first delivery has failed. Known only while members fetch.
+    /// The waiting or in-flight records whose first delivery has failed. Known only while members fetch.
     retrying: Option<i64>,
-    /// The records that were given up since the leaders loaded the partitions. Known only while members
-    /// fetch.
+    /// The records that were rejected or reached the delivery limit since the leaders loaded the partitions.
+    /// Known only while members fetch.
     dead: Option<i64>,
-    /// The records whose delay or back-off is not over, as far as the group has come.
+    /// The delayed records: their delay or backoff is not over. Counted only as far as the group has read.
     sleeping: Option<i64>,
-    /// The records that retention or compaction removed while they slept, since the offsets were last set.
+    /// The delayed records that retention or compaction deleted, since the offsets were last set.
     lost: Option<i64>,
     /// The age of the oldest record that is not done.
     oldest_age_ms: Option<i64>,
@@ -88,32 +89,32 @@ impl QueueCounts {
 struct QueuePartitionView {
     topic: String,
     partition: i32,
-    /// Everything before this offset is done; null before the first fetch.
+    /// The share-partition start offset: all records before it are done. Null before the first fetch.
     start_offset: Option<i64>,
     counts: QueueCounts,
-    /// Why it delivers nothing although records wait.
+    /// Why it is stalled: it delivers nothing although records are waiting.
     standstill: Option<String>,
-    /// The members that hold records: at most 100, those with the lowest offsets.
+    /// The members that have acquired records: at most 100, those with the lowest offsets.
     holders: Vec<QueueHolder>,
-    /// The keys with most records that wait for each other: at most 5.
+    /// The keys with the most records blocked by per-key ordering: at most 5.
     hot_keys: Vec<QueueHotKey>,
-    /// Sentences about lost records, and about delays that are faulty or longer than the retention.
+    /// Warnings about lost records, and about delays that are invalid or longer than the retention.
     notices: Vec<String>,
 }
 
-/// A key whose records wait for each other.
+/// A hot key: per-key ordering makes its records wait for each other.
 #[derive(Debug, Serialize, ToSchema)]
 struct QueueHotKey {
     /// Its first 256 bytes. Null if they cannot be read, or the user may not read the topic.
     key: Option<Data>,
     records: i64,
-    /// The record for which the others wait.
+    /// The offset of the record that blocks the others.
     first_offset: i64,
-    /// The end of that record's back-off.
+    /// The end of that record's backoff.
     due_ms: Option<i64>,
 }
 
-/// A member that holds records of a partition.
+/// A member that has acquired records of a partition.
 #[derive(Debug, Serialize, ToSchema)]
 struct QueueHolder {
     member_id: String,
@@ -122,9 +123,9 @@ struct QueueHolder {
     host: Option<String>,
     records: i64,
     first_offset: i64,
-    /// The highest among its records.
+    /// The highest delivery count among its records.
     delivery_count: i16,
-    /// The time until its first lock expires.
+    /// The time until its first acquisition lock expires.
     lock_expires_in_ms: u64,
 }
 
@@ -144,14 +145,14 @@ struct QueueAssignment {
     partition: i32,
 }
 
-/// The topic to which a group's dead letters go.
+/// The dead-letter queue (DLQ) topic of a group.
 #[derive(Debug, Serialize, ToSchema)]
 struct LetterTopic {
     topic: String,
     exists: bool,
-    /// True if a letter has the key and the value of its record.
+    /// True if dead letters include the key and the value of the original record.
     copies_record: bool,
-    /// The letters in it that were not sent back, of all groups that use it.
+    /// The number of dead letters in it that were not redriven, of all groups that use it.
     letters: Option<i64>,
 }
 

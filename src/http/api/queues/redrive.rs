@@ -33,34 +33,34 @@ const DRY_RUN_TIME: Duration = Duration::from_secs(5);
 /// A redrive of one letter, or a stop, is answered with its end if that comes within this time.
 const SOON: Duration = Duration::from_secs(5);
 
-/// The letters to send back: say one of `letter`, `search` and `all`.
+/// The dead letters to redrive. Specify one of `letter`, `search` and `all`.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(in crate::api) struct NewRedrive {
-    /// One letter, as `partition:offset`.
+    /// One dead letter, as `partition:offset`.
     letter: Option<String>,
-    /// The letters that the list has with these parameters.
+    /// The dead letters that match this filter, as in the list.
     search: Option<LetterFilter>,
-    /// All letters that are there now and were not sent back.
+    /// All dead letters that exist now and were not redriven.
     #[serde(default)]
     all: bool,
     /// What to send instead of the record of `letter`.
     record: Option<EditedRecord>,
-    /// True to send `letter` although it was sent back before.
+    /// True to redrive `letter` even if it was redriven before.
     #[serde(default)]
     again: bool,
-    /// The most letters per second: 100 by default.
+    /// The maximum number of dead letters per second: 100 by default.
     #[schema(minimum = 1)]
     rate: Option<u32>,
-    /// A record that was sent back so often is skipped: 3 by default.
+    /// Skip a record that was already redriven this many times: 3 by default.
     #[schema(minimum = 1)]
     max_redrives: Option<u32>,
-    /// True to say that no source topic was deleted and created again since its letters were written.
-    /// Letters with only headers need this if Kafka, a mirror or Ottla 0.3.0 created their source,
-    /// or if an earlier topic had its name.
+    /// True to assert that no source topic was deleted and recreated since its dead letters were written.
+    /// Header-only dead letters need this if Kafka, a mirror or Ottla 0.3.0 created their source topic, or if
+    /// an earlier topic had the same name.
     #[serde(default)]
     trust_source: bool,
-    /// True to do it. Otherwise this is a dry run.
+    /// True to run the redrive. Otherwise this is a dry run.
     #[serde(default)]
     execute: bool,
 }
@@ -128,10 +128,11 @@ impl NewRedrive {
     }
 }
 
-/// Sends dead letters back to the partitions that they came from, or counts what that would do.
+/// Redrives dead letters from the DLQ to their source partitions, or counts them in a dry run.
 ///
-/// They are new records there, so every group that reads the topic gets them. The node goes on in the
-/// background, up to the letters that are there now. A dry run counts for 5 seconds at most.
+/// They are produced as new records, so every group that consumes the topic gets them. The redrive runs in
+/// the background on this node, and covers the dead letters that exist now. A dry run counts for at most 5
+/// seconds.
 #[utoipa::path(
     post,
     path = "/api/v1/queues/{id}/redrive",
@@ -220,7 +221,7 @@ pub(in crate::api) async fn show(
     }))
 }
 
-/// Stops a redrive. The letters that were sent stay sent; the others stay dead letters.
+/// Stops a redrive. Dead letters that were already redriven stay so; the others remain dead letters.
 #[utoipa::path(
     delete,
     path = "/api/v1/queues/{id}/redrive",

@@ -33,74 +33,75 @@ pub(in crate::api) struct SleeperParams {
     topic: Option<String>,
     /// `next` of the previous response.
     page: Option<String>,
-    /// The number of records to list: 100 by default, at most 1000. 0 gives only the sums.
+    /// The number of records to list: 100 by default, at most 1000. 0 returns only the counts.
     limit: Option<usize>,
 }
 
-/// What sleeps in a queue. Records that members hold are left out.
+/// The delayed records of a share group. Records in flight are not included.
 #[derive(Debug, Serialize, ToSchema)]
 pub(in crate::api) struct QueueSleepers {
-    /// The leaders' time, by which records wake.
+    /// The current time on the leaders. It decides when records are due.
     now_ms: i64,
-    /// All of them, by the time until they are due.
+    /// Counts of all delayed records, by the time until they are due.
     spans: Vec<SleeperSpan>,
     first_due_ms: Option<i64>,
     last_due_ms: Option<i64>,
-    /// The records that retention or compaction removed while they slept.
+    /// The number of delayed records that retention or compaction deleted.
     lost: i64,
-    /// Only the partitions that have notices, or whose sleepers are not all counted.
+    /// Only the partitions that have notices, or whose delayed records are not all counted.
     remarks: Vec<SleeperRemark>,
-    /// Those that are due first.
+    /// The delayed records that are due first.
     sleepers: Vec<SleeperView>,
     /// The value of `page` for the next request; null at the end.
     next: Option<String>,
 }
 
-/// The records that become due after the span before, and within this one.
+/// A time bucket: the records that become due after the previous bucket, and within this one.
 #[derive(Debug, Serialize, ToSchema)]
 struct SleeperSpan {
-    /// From now. 0: they are due, and wait for a member. Null: the last span has no end.
+    /// The end of the bucket, from now. 0: the records are due, and wait for a member. Null: the last bucket
+    /// has no end.
     within_ms: Option<i64>,
     records: i64,
 }
 
-/// What else there is to say about a partition.
+/// Warnings and errors of a partition.
 #[derive(Debug, Serialize, ToSchema)]
 struct SleeperRemark {
     topic: String,
     partition: i32,
-    /// The group has not come to the records from here on, so their delays are not counted.
+    /// The group has not read the records from this offset on, so their delays are not counted.
     unread_offset: Option<i64>,
-    /// Sentences about losses, and about delays that are faulty or longer than the retention.
+    /// Warnings about lost records, and about delays that are invalid or longer than the retention.
     notices: Vec<String>,
-    /// Why its leader does not tell.
+    /// Why its leader gave no result.
     error: Option<ErrorDetail>,
 }
 
-/// A record that waits for a time, or is due and waits for a member.
+/// A delayed record. It is not due yet, or is due and waits for a member.
 #[derive(Debug, Serialize, ToSchema)]
 struct SleeperView {
     topic: String,
     partition: i32,
     offset: i64,
     due_ms: i64,
-    /// The deliveries that have failed: 0 for a delay, more for a back-off.
+    /// The number of failed deliveries: 0 for a delay, more for a retry backoff.
     delivery_count: i16,
-    /// True if the later records of its key wait for it.
+    /// True if it blocks later records with the same key.
     holds_key: bool,
 }
 
-/// Whether one record sleeps.
+/// Whether one record is delayed.
 #[derive(Debug, Serialize, ToSchema)]
 pub(in crate::api) struct SleepOfRecord {
-    /// The time by which it wakes.
+    /// The current time on the clock that decides when it is due.
     now_ms: i64,
     sleeper: Option<SleeperView>,
     /// Why there is no `sleeper`.
     reason: Option<String>,
 }
 
-/// Sums up the records of a share group that wait for a delay or a back-off, and lists the next ones.
+/// Counts the delayed records of a share group (delay or retry backoff), and lists those that are due next.
 #[utoipa::path(
     get,
     path = "/api/v1/queues/{id}/sleepers",
@@ -144,7 +145,7 @@ pub(in crate::api) async fn list(
     }))
 }
 
-/// Tells whether a record sleeps in a share group, and until when.
+/// Shows whether a record is delayed in a share group, and until when.
 #[utoipa::path(
     get,
     path = "/api/v1/queues/{id}/sleepers/{topic}/{partition}/{offset}",

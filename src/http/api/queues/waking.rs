@@ -23,7 +23,7 @@ use ottla_record::SearchQuery;
 use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::{PartitionId, TimestampMs, TopicName};
 
-/// What to do, and to which sleepers: say one of `offset`, `search` and `all`.
+/// An action, and the delayed records that it applies to. Specify one of `offset`, `search` and `all`.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(in crate::api) struct NewSleeperChange {
@@ -37,16 +37,16 @@ pub(in crate::api) struct NewSleeperChange {
     #[schema(minimum = 0)]
     offset: Option<i64>,
     search: Option<SleeperSearch>,
-    /// All that sleep.
+    /// All delayed records.
     #[serde(default)]
     all: bool,
-    /// True to do it. Otherwise they are only counted.
+    /// True to apply the action. Otherwise this is a dry run that only counts the records.
     #[serde(default)]
     execute: bool,
 }
 
-/// `wake`: those that are not due become due now. `cancel`: they are never delivered to this group, and
-/// get no dead letters.
+/// `wake`: records that are not due yet become due now. `cancel`: they are never delivered to this group, and
+/// do not go to the DLQ.
 #[derive(Debug, Clone, Copy, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = WakeOrCancel)]
@@ -55,7 +55,7 @@ enum Action {
     Cancel,
 }
 
-/// The sleepers whose records have a text.
+/// A text search among delayed records.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct SleeperSearch {
@@ -68,9 +68,9 @@ struct SleeperSearch {
     place: Option<SearchPlace>,
     #[schema(inline)]
     case: Option<Case>,
-    /// The path of names to the text in a JSON value, such as `customer.name`.
+    /// The JSON path of the value's field to search, such as `customer.name`.
     json_path: Option<String>,
-    /// Only records that are not older than this.
+    /// Only records at or after this timestamp.
     from_ms: Option<i64>,
 }
 
@@ -80,7 +80,7 @@ pub(in crate::api) struct ChangedSleepers {
     is_dry_run: bool,
     /// The number of records in all partitions.
     records: i64,
-    /// False if a partition has an `error`. The same request goes on with the rest.
+    /// False if a partition has an `error`. Repeat the request to continue with the rest.
     is_complete: bool,
     /// Only those with records, an `unread_offset` or an `error`.
     partitions: Vec<ChangedSleepersOfPartition>,
@@ -92,7 +92,7 @@ struct ChangedSleepersOfPartition {
     topic: String,
     partition: i32,
     records: i64,
-    /// Chosen records from here on are left out, because the group has not come to them.
+    /// Selected records from this offset on are skipped, because the group has not read them yet.
     unread_offset: Option<i64>,
     /// Why it has stopped before the end.
     error: Option<ErrorDetail>,
@@ -134,10 +134,10 @@ impl SleeperSearch {
     }
 }
 
-/// Wakes or cancels records that wait for a delay or a back-off, or counts them.
+/// Makes delayed records (delay or retry backoff) due now, cancels them, or counts them in a dry run.
 ///
-/// The response comes once the change is durable. If the connection ends before that, a part of it may
-/// have been made. Records that members hold are left alone.
+/// The response comes once the change is durable. If the connection closes before that, the change may be
+/// partly applied. Records in flight are not affected.
 #[utoipa::path(
     post,
     path = "/api/v1/queues/{id}/sleepers",

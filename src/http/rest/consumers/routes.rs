@@ -40,7 +40,7 @@ pub(super) struct Created {
     base_uri: String,
 }
 
-/// Creates a consumer instance in a group. It ends after 5 minutes without a request.
+/// Creates a consumer instance in a group. It expires after 5 minutes without a request.
 #[utoipa::path(
     post,
     path = "/consumers/{group}",
@@ -68,7 +68,7 @@ pub(super) async fn create(
     Ok(V2(Created { instance_id, base_uri }))
 }
 
-/// Ends a consumer instance. What it has returned is committed, unless the client commits.
+/// Deletes a consumer instance. With auto commit, the offsets of the records that it has returned are committed.
 #[utoipa::path(
     delete,
     path = "/consumers/{group}/instances/{instance}",
@@ -84,7 +84,7 @@ pub(super) async fn delete(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Joins the group to read topics.
+/// Subscribes to topics, and joins the group.
 #[utoipa::path(
     post,
     path = "/consumers/{group}/instances/{instance}/subscription",
@@ -129,7 +129,7 @@ pub(super) async fn subscription(
     Ok(V2(Topics { topics }))
 }
 
-/// Commits, and leaves the group.
+/// Unsubscribes, and leaves the group. With auto commit, it commits its offsets first.
 #[utoipa::path(
     delete,
     path = "/consumers/{group}/instances/{instance}/subscription",
@@ -153,7 +153,7 @@ pub(super) async fn unsubscribe(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Chooses the partitions that an instance reads, without joining the group.
+/// Assigns partitions to an instance manually, without joining the group.
 #[utoipa::path(
     post,
     path = "/consumers/{group}/instances/{instance}/assignments",
@@ -177,7 +177,7 @@ pub(super) async fn assign(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Lists the partitions that an instance reads now.
+/// Lists the partitions that are currently assigned to an instance.
 #[utoipa::path(
     get,
     path = "/consumers/{group}/instances/{instance}/assignments",
@@ -200,13 +200,13 @@ pub(super) async fn assignment(
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct RecordParams {
-    /// The longest wait in milliseconds; at most 30,000.
+    /// The maximum wait in milliseconds; at most 30,000.
     timeout: Option<i64>,
-    /// The most bytes of keys and values; at most 4 MiB.
+    /// The maximum bytes of keys and values; at most 4 MiB.
     max_bytes: Option<i64>,
 }
 
-/// Returns the next records.
+/// Fetches the next records.
 #[utoipa::path(
     get,
     path = "/consumers/{group}/instances/{instance}/records",
@@ -237,7 +237,7 @@ pub(super) async fn records(
     Ok((headers, Extension(delivery), json).into_response())
 }
 
-/// Commits the records up to the given offsets; without any, all that the instance has returned.
+/// Commits the records up to and including the given offsets; without any, all that the instance has returned.
 #[utoipa::path(
     post,
     path = "/consumers/{group}/instances/{instance}/offsets",
@@ -291,7 +291,7 @@ pub(super) async fn committed(
     Ok(V2(CommittedOffsets { offsets: offsets.collect() }))
 }
 
-/// Goes on at other offsets, or at the first records that are not older than a time.
+/// Seeks to offsets, or to the first records at or after a timestamp.
 #[utoipa::path(
     post,
     path = "/consumers/{group}/instances/{instance}/positions",
@@ -313,7 +313,7 @@ pub(super) async fn seek(
     node.move_instance(&group, &name, positions, &rights).await
 }
 
-/// Goes on at the first record of partitions.
+/// Seeks to the beginning of partitions.
 #[utoipa::path(
     post,
     path = "/consumers/{group}/instances/{instance}/positions/beginning",
@@ -331,7 +331,7 @@ pub(super) async fn seek_to_beginning(
     node.move_instance(&group, &name, positions, &rights).await
 }
 
-/// Goes on after the last record of partitions.
+/// Seeks to the end of partitions.
 #[utoipa::path(
     post,
     path = "/consumers/{group}/instances/{instance}/positions/end",
