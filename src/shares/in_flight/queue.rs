@@ -87,6 +87,7 @@ impl ShareQueue {
         for offsets in std::mem::take(&mut self.window.released) {
             self.back_off(offsets, rules, now);
         }
+        self.sleepers.shorten_pauses(now);
         self.sleepers.wake(now, rules);
         // In a group that keeps the order of keys, a scan must not pass an available record.
         let first = self.window.first_available;

@@ -83,16 +83,32 @@ impl Sleepers {
             Reading::Found => self.totals.acquired += 1,
             Reading::Gone => self.lose(acquired.offset, now),
             // It sleeps a little, so that the others go on.
-            Reading::Unreadable => self.change(acquired.offset, |sleeper, phase| {
+            Reading::Unreadable => {
                 let until = TimestampMs(now.0 + UNREADABLE_PAUSE_MS);
-                match sleeper.has_time() {
+                self.last_pause_end = self.last_pause_end.max(Some(until));
+                self.change(acquired.offset, |sleeper, phase| match sleeper.has_time() {
                     true => (sleeper.due, *phase) = (until, Phase::Asleep),
                     false => *phase = Phase::Paused { until },
-                }
-            }),
+                });
+            }
             Reading::Left => self.change(acquired.offset, |_, phase| *phase = Phase::Awake),
         }
         reading == Reading::Found
+    }
+
+    /// Keeps a clock that has gone back from lengthening a pause: no operator can see or wake a paused record.
+    pub(super) fn shorten_pauses(&mut self, now: TimestampMs) {
+        let limit = TimestampMs(now.0 + UNREADABLE_PAUSE_MS);
+        if self.last_pause_end <= Some(limit) {
+            return;
+        }
+        self.last_pause_end = Some(limit);
+        let is_too_long =
+            |phase: &Phase| matches!(phase, Phase::Paused { until } if *until > limit);
+        let paused = self.loose.values().filter(|it| is_too_long(&it.phase));
+        for offset in Vec::from_iter(paused.map(|it| it.sleeper.offset)) {
+            self.change(offset, |_, phase| *phase = Phase::Paused { until: limit });
+        }
     }
 
     /// Takes the sleepers out of `acknowledgements`. `window_start` is where the window begins.

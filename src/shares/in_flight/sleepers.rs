@@ -64,6 +64,8 @@ pub struct Sleepers {
     pub(super) pages: Pages,
     /// No lock expires earlier. It may be earlier than every lock.
     pub(super) next_expiry: Option<Monotonic>,
+    /// No pause ends later.
+    pub(super) last_pause_end: Option<TimestampMs>,
     /// True if pages may have to be read, since [`Self::take_paging_hint`] was called.
     pub(super) paging_hint: bool,
     pub(super) losses: SleeperLosses,

@@ -171,6 +171,21 @@ fn record_that_cannot_be_read_in_its_turn_is_not_cancelled_with_the_delayed_ones
 }
 
 #[test]
+fn record_that_cannot_be_read_is_tried_again_soon_although_the_clock_goes_back() {
+    let mut world = World::with(BY_KEY, &[keyed(1); 2]);
+    let now = world.now;
+    world.change(|queue| {
+        let first =
+            queue.acquire_sleepers(&"a".into(), (1, Offset(2)), true, BY_KEY, now.monotonic);
+        assert!(!queue.sleepers.note_reading("a", first[0], Reading::Unreadable, now.wall));
+    });
+    world.move_clocks(-3_600_000);
+    assert_eq!(world.fetch("a"), NOTHING);
+    world.wait(UNREADABLE_PAUSE_MS);
+    assert_eq!(world.fetch_counted("a", 9), [(0, 1)]);
+}
+
+#[test]
 fn hot_key_fills_the_places_and_is_named() {
     let rules = DeliveryRules { max_record_locks: 3, ..BY_KEY };
     let mut world = World::with(rules, &[keyed(1), keyed(1), keyed(1), keyed(2)]);
