@@ -409,7 +409,12 @@ impl Transactional {
             match committed.await {
                 Ok(_) => return Some(place),
                 Err(Setback::Refused(error)) if !may_pass(error) => break,
-                Err(_) => tokio::time::sleep(PAUSE).await,
+                Err(setback) => {
+                    // In the same epoch, an attempt that is still on its way would join the next transaction.
+                    self.needs_new_epoch |=
+                        setback == Setback::Silence && self.generation == Generation::Old;
+                    tokio::time::sleep(PAUSE).await;
+                }
             }
         }
         // Whether it is part of the transaction is unknown, and so is its outcome.
@@ -482,6 +487,8 @@ impl Transactional {
                     let next = ProducerIdAndEpoch::new(answer.producer_id, answer.producer_epoch);
                     let next = if self.generation == Generation::New { next } else { producer };
                     self.set_producer(Some(next));
+                    // In the same epoch, an attempt that is still on its way would end the next transaction (KIP-890).
+                    self.needs_new_epoch |= is_doubtful && self.generation == Generation::Old;
                     result = Some(Outcome::Acknowledged(()));
                     break;
                 }
@@ -588,13 +595,17 @@ impl Transactional {
                 break;
             }
         }
+        if self.producer == before {
+            // Nobody is known to have taken over. Going on would add this transaction's records to the next one.
+            self.set_producer(None);
+            return Ok(());
+        }
         let after = (self.producer, std::mem::replace(&mut self.sequences, sequences));
         self.producer = before;
         if !needed_new_epoch {
             self.write(transaction).await?;
         }
         (self.producer, self.sequences) = after;
-        self.needs_new_epoch |= needed_new_epoch && self.producer == before;
         Ok(())
     }
 }
