@@ -180,6 +180,8 @@ fn record_that_cannot_be_read_is_tried_again_soon_although_the_clock_goes_back()
         assert!(!queue.sleepers.note_reading("a", first[0], Reading::Unreadable, now.wall));
     });
     world.move_clocks(-3_600_000);
+    // The shell looks at the clock every second.
+    world.change(|_| ());
     assert_eq!(world.fetch("a"), NOTHING);
     world.wait(UNREADABLE_PAUSE_MS);
     assert_eq!(world.fetch_counted("a", 9), [(0, 1)]);
