@@ -26,7 +26,8 @@ impl Notices {
         config: &TopicConfig,
         now: TimestampMs,
     ) -> Vec<Str> {
-        let is_recent = |(_, at): &(Offset, TimestampMs)| now.0 - at.0 <= 2 * UNREADABLE_PAUSE_MS;
+        let is_recent =
+            |(_, at): &(Offset, TimestampMs)| (now.0 - at.0).abs() <= 2 * UNREADABLE_PAUSE_MS;
         let unreadable = self.unreadable.filter(is_recent).map(|(offset, _)| {
             format!(
                 "The record at offset {offset} cannot be read. It is tried again, and other records go on. \
