@@ -342,8 +342,8 @@ impl Run<'_> {
     }
 
     fn give_up_replaced_disks(&mut self) {
-        let known = ending::newest_image(&self.machines).zip(self.faults.replaced());
-        let lost = known.map(|(image, node)| lost_disk::waiting_for(&image, node));
+        let image = ending::newest_image(&self.machines);
+        let lost = image.map(|it| lost_disk::waiting(&it, &self.machines, self.faults.replaced()));
         if let Some(lost) = lost.filter(|lost| !lost.is_empty()) {
             let around =
                 Surroundings { machine: lost_disk::MACHINE.to_owned(), ..self.around.clone() };

@@ -47,7 +47,7 @@ impl Partition {
     }
 
     /// The lowest log start of all replicas that are up or may be elected; unknown while one of them
-    /// has not reported in this leader epoch.
+    /// has not reported in this leader epoch. From then on no replica that starts lower joins the ISR.
     pub fn low_watermark(&self) -> Result<Offset, ErrorCode> {
         self.check_live()?;
         let log_start = self.log().log_start_offset();

@@ -358,6 +358,25 @@ fn rule_eligible_later_epoch_outside_the_last_isr_waits_for_all_logs() {
     }
 }
 
+/// Broker 3 may have led and committed the end of broker 1's log, which broker 2 lacks.
+#[test]
+fn rule_eligible_later_epoch_waits_for_an_administrator_if_an_added_replica_is_empty() {
+    let mut world = World::of(3);
+    world.create(&[1, 2], &[("min.insync.replicas", "1")]);
+    world.set_isr(&[1]);
+    let (topic_partition, replicas) = (TopicPartition::new("t", 0), Some(nodes(&[1, 3])));
+    let partitions = vec![NewReplicas { topic_partition, replicas }];
+    world.run(Command::ReassignPartitions { partitions, may_change_factor: false });
+    assert_eq!(world.partition().adding, [NodeId(3)]);
+    world.liveness.live.clear();
+    (1..=3).for_each(|node| world.fence(node));
+    (1..=3).for_each(|node| world.start(node, PreviousRun::Unclean));
+    for (node, epoch, end) in [(1, 1, 12), (2, 2, 10), (3, -1, 0)] {
+        report(&mut world, node, epoch, end);
+    }
+    assert_eq!(world.state(), (-1, vec![], vec![], vec![1]));
+}
+
 /// Only those that have led an empty partition know an epoch.
 #[test]
 fn rule_eligible_empty_partition_gets_a_leader_whoever_has_led_it() {
