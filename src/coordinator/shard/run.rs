@@ -128,13 +128,14 @@ impl<M: ShardMachine> Shard<M> {
         movements: &Movements,
     ) -> Result<(), LeadershipLost> {
         loop {
-            let committed = self.partition.committed_in_epoch(self.leader_epoch);
-            if committed.map_err(|_| LeadershipLost)? >= end {
-                return Ok(());
-            }
+            // A sync is no movement, so it comes before the look.
             if self.partition.flushes_before_ack() {
                 // If it fails, the partition goes offline, which ends the leadership.
                 self.partition.sync().await.unwrap_or_default();
+            }
+            let committed = self.partition.committed_in_epoch(self.leader_epoch);
+            if committed.map_err(|_| LeadershipLost)? >= end {
+                return Ok(());
             }
             movements.next().await;
         }

@@ -119,6 +119,20 @@ async fn response_waits_for_the_flush_if_the_topic_flushes_before_ack() {
     world.stop().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn load_ends_once_it_has_flushed_a_tail_that_is_replicated_already() {
+    let settings = TopicConfig { min_isr: 1, flush_before_ack: true, ..TopicConfig::default() };
+    let world = World::start_with(1, &[1], settings).await;
+    world.until_loaded().await;
+    let _unanswered = world.coordinator.submit("any", |id| Command::Add(id, 1));
+    // The shard ends before it has flushed.
+    world.coordinator.shard(ottla_types::PartitionId(0)).unwrap().close();
+    world.elect(1, &[1]);
+    world.until_loaded().await;
+    assert_eq!(world.get().await, Ok(1));
+    world.stop().await;
+}
+
 /// As the markers of a transaction that has timed out: no request follows that would release them.
 #[tokio::test(start_paused = true)]
 async fn effect_of_a_tick_is_performed_after_the_flush() {
