@@ -256,7 +256,11 @@ impl Partition {
     /// Applies the topic's new configuration.
     pub(super) fn configure(&self, config: &TopicConfig, throttled: &ThrottledReplicas) {
         self.min_isr.store(config.min_isr, Ordering::Release);
-        self.flush_before_ack.store(config.flush_before_ack, Ordering::Release);
+        let flushes = config.flush_before_ack;
+        if self.flush_before_ack.swap(flushes, Ordering::AcqRel) != flushes {
+            // It decides what counts as committed, and whether those who wait for that must sync.
+            self.waiters.wake_all();
+        }
         self.validates_schemas.store(config.validates_schemas, Ordering::Release);
         let index = self.topic_partition.partition;
         self.is_leader_throttled.store(throttled.leader.has(index), Ordering::Release);
