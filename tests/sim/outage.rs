@@ -69,12 +69,24 @@ impl Outage {
     fn check(&self, machines: &[Arc<Machine>]) -> Result<(), String> {
         let image = ending::newest_image(machines).ok_or("nobody runs")?;
         image.topic(PROBE).ok_or("no topic can be created")?;
+        // A follower that begins behind the remote records needs their list.
+        let lacks_object_list = image.partitions().any(|(topic, index, partition)| {
+            let name = TopicPartition::new(topic.name.clone(), index.0);
+            let min_isr = min_isr(machines, &name).min(partition.factor());
+            topic.is_remote_metadata()
+                && self.is_needed(&image, partition, min_isr)
+                && (partition.leader.is_none() || partition.isr.len() < min_isr)
+        });
         for (topic, index, partition) in image.partitions() {
             let name = TopicPartition::new(topic.name.clone(), index.0);
             let min_isr = min_isr(machines, &name).min(partition.factor());
             let is_probed = name.topic.as_str() == PROBE
                 || (name.topic.as_str() == TOPIC && index.0 < self.around.plan.partitions);
-            if self.is_needed(&image, partition, min_isr) {
+            let awaits_follower = lacks_object_list
+                && name.topic.as_str() == TOPIC
+                && partition.leader.is_some()
+                && partition.isr.len() < min_isr;
+            if awaits_follower || self.is_needed(&image, partition, min_isr) {
                 continue;
             } else if partition.leader.is_none() || partition.isr.len() < min_isr {
                 return Err(format!("{name} is not available: {partition:?}"));
