@@ -70,16 +70,15 @@ impl Outage {
         let image = ending::newest_image(machines).ok_or("nobody runs")?;
         image.topic(PROBE).ok_or("no topic can be created")?;
         // A follower that begins behind the remote records needs their list.
-        let lacks_object_list = image.partitions().any(|(topic, index, partition)| {
+        let mut object_lists = image.partitions().filter(|(topic, ..)| topic.is_remote_metadata());
+        let lacks_object_list = object_lists.any(|(topic, index, partition)| {
             let name = TopicPartition::new(topic.name.clone(), index.0);
-            let min_isr = min_isr(machines, &name).min(partition.factor());
-            topic.is_remote_metadata()
-                && self.is_needed(&image, partition, min_isr)
-                && (partition.leader.is_none() || partition.isr.len() < min_isr)
+            let min_isr = min_isr(machines, &name, partition);
+            self.is_needed(&image, partition, min_isr) && !is_available(partition, min_isr)
         });
         for (topic, index, partition) in image.partitions() {
             let name = TopicPartition::new(topic.name.clone(), index.0);
-            let min_isr = min_isr(machines, &name).min(partition.factor());
+            let min_isr = min_isr(machines, &name, partition);
             let is_probed = name.topic.as_str() == PROBE
                 || (name.topic.as_str() == TOPIC && index.0 < self.around.plan.partitions);
             let awaits_follower = lacks_object_list
@@ -88,7 +87,7 @@ impl Outage {
                 && partition.isr.len() < min_isr;
             if awaits_follower || self.is_needed(&image, partition, min_isr) {
                 continue;
-            } else if partition.leader.is_none() || partition.isr.len() < min_isr {
+            } else if !is_available(partition, min_isr) {
                 return Err(format!("{name} is not available: {partition:?}"));
             } else if is_probed && !self.progress.lock().written.contains(&name) {
                 return Err(format!("{name} takes no records: {partition:?}"));
@@ -106,10 +105,15 @@ impl Outage {
     }
 }
 
-/// Returns the highest `min.insync.replicas` that a replica knows.
-fn min_isr(machines: &[Arc<Machine>], name: &TopicPartition) -> usize {
+fn is_available(partition: &Partition, min_isr: usize) -> bool {
+    partition.leader.is_some() && partition.isr.len() >= min_isr
+}
+
+/// Returns the highest `min.insync.replicas` that a replica knows, but at most the replication factor.
+fn min_isr(machines: &[Arc<Machine>], name: &TopicPartition, partition: &Partition) -> usize {
     let replica = |machine: &Arc<Machine>| machine.server()?.replicas()?.partition(name).ok();
-    machines.iter().filter_map(replica).map(|it| it.log().config().min_isr).max().unwrap_or(1)
+    let known = machines.iter().filter_map(replica).map(|it| it.log().config().min_isr);
+    known.max().unwrap_or(1).min(partition.factor())
 }
 
 async fn probe(around: Surroundings, node: i32, progress: Arc<Mutex<Progress>>) -> turmoil::Result {
