@@ -11,8 +11,8 @@
 //! - Retention runs on each replica by itself. It removes whole segments, up to the high watermark. In a tiered log the
 //!   leader applies it to the objects (`tiering::expiry`).
 //! - DeleteRecords runs on the leader (`replication::deletions`). It may move the log start to any offset up to the
-//!   high watermark. It is answered once the followers start there too: those in the ISR, and all others that are up
-//!   and still fetch.
+//!   high watermark. It is answered once the followers start there too: those that may be elected, and all others
+//!   that are up and still fetch (rule `deletion`).
 //! - Each Fetch carries the follower's log start, and each response the leader's. If the follower's is lower, the fetch
 //!   is answered at once.
 //!
