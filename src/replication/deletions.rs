@@ -1,17 +1,19 @@
 //! Deletes the oldest records of many partitions at once, and waits until their followers have done
 //! the same (KIP-107).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
 
 use super::fetch::Entered;
-use super::partition::Partition;
+use super::log_starts::{ByBroker, log_starts};
+use super::partition::{ListOffsetCaller, Partition};
 use super::replicas::Replicas;
 use super::waiters::{Interest, Waiter};
-use super::without_room::ByBroker;
-use ottla_types::{ErrorCode, Offset, TopicPartition};
+use ottla_net::client::ClientError;
+use ottla_types::{ErrorCode, NodeId, Offset, TopicPartition};
 
 /// The number of log starts that move at a time, enough to share syncs of the catalog.
 const AT_A_TIME: usize = 64;
@@ -103,6 +105,22 @@ impl Replicas {
             });
             futures::future::join_all(requests).await;
         }
+    }
+
+    /// Asks `follower` where its replicas of the partitions `led` start, and tells their leaders.
+    async fn request_log_starts(
+        &self,
+        follower: NodeId,
+        led: &BTreeMap<TopicPartition, Arc<Partition>>,
+    ) -> Result<(), ClientError> {
+        let Some(connection) = self.connect_to(follower).await? else { return Ok(()) };
+        let starts = log_starts(&connection, ListOffsetCaller::DEBUGGER_ID, led.keys()).await?;
+        for (name, start) in starts {
+            if let Some(partition) = led.get(&name) {
+                partition.follower_starts_at(follower, start);
+            }
+        }
+        Ok(())
     }
 }
 

@@ -16,6 +16,7 @@
 //! - `taking_over`: lets clients wait a moment for a leader that has not taken over yet
 //! - `deletions`: deletes the oldest records of many partitions, on all their replicas
 //! - `without_room`: lets replicas with a full disk still follow their leaders' log starts
+//! - `log_starts`: lists another broker's log starts, for those two
 //! - `damage`: has damaged segments mended
 //! - `moves`: moves replicas to another data directory
 //! - `directories`: describes the data directories for tools
@@ -53,6 +54,7 @@ mod idle;
 mod isr_changes;
 pub mod leader;
 mod list_offsets;
+mod log_starts;
 mod metadata_changes;
 mod misplaced;
 mod move_targets;

@@ -7,25 +7,15 @@ use std::time::Duration;
 
 use super::fetcher::followed_records;
 use super::follower::FetchParams;
-use super::partition::{ListOffset, Partition};
+use super::log_starts::{ByBroker, log_starts};
+use super::partition::Partition;
 use super::replicas::Replicas;
-use ottla_net::client::{ClientError, ClientOptions, Connection};
+use ottla_net::client::{ClientError, Connection};
 use ottla_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
-use ottla_protocol::messages::list_offsets::{
-    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
-};
 use ottla_types::{NodeId, Offset, PartitionId, TopicId, TopicIdPartition, TopicPartition};
 
 /// The interval of the requests.
 const INTERVAL: Duration = Duration::from_secs(2);
-/// The longest wait for a leader's response.
-const PATIENCE: Duration = Duration::from_secs(5);
-
-/// ListOffsets with this replica id is answered by a follower too.
-const DEBUGGING_REPLICA: i32 = -2;
-
-/// Partitions, by the broker to ask about them.
-pub(super) type ByBroker = BTreeMap<NodeId, BTreeMap<TopicPartition, Arc<Partition>>>;
 
 impl Replicas {
     /// Runs for as long as the replicas do.
@@ -69,49 +59,6 @@ impl Replicas {
         }
         confirm_ends(&connection, leader, followers, &starts).await
     }
-
-    /// Asks `follower` where its replicas of the partitions `led` start, and tells their leaders.
-    pub(super) async fn request_log_starts(
-        &self,
-        follower: NodeId,
-        led: &BTreeMap<TopicPartition, Arc<Partition>>,
-    ) -> Result<(), ClientError> {
-        let Some(connection) = self.connect_to(follower).await? else { return Ok(()) };
-        for (name, start) in log_starts(&connection, DEBUGGING_REPLICA, led.keys()).await? {
-            if let Some(partition) = led.get(&name) {
-                partition.follower_starts_at(follower, start);
-            }
-        }
-        Ok(())
-    }
-
-    async fn connect_to(&self, broker: NodeId) -> Result<Option<Connection>, ClientError> {
-        let Some(address) = self.peers.address_of(broker) else { return Ok(None) };
-        let client = ClientOptions {
-            client_id: format!("broker-{}-without-room", self.peers.node()),
-            connect_timeout: PATIENCE,
-            request_timeout: PATIENCE,
-            ..ClientOptions::default()
-        };
-        Connection::connect(self.peers.network(), &address, client).await.map(Some)
-    }
-}
-
-/// The log starts of the partitions `names` at the connection's broker. Those with an error are left out.
-async fn log_starts<'a>(
-    connection: &Connection,
-    replica_id: i32,
-    names: impl Iterator<Item = &'a TopicPartition>,
-) -> Result<BTreeMap<TopicPartition, Offset>, ClientError> {
-    let request = request(replica_id, names);
-    let mut starts = BTreeMap::new();
-    for topic in connection.call(&request).await?.topics {
-        for listed in topic.partitions.iter().filter(|listed| listed.error_code == 0) {
-            let name = TopicPartition::new(&*topic.name, listed.partition_index);
-            starts.insert(name, Offset(listed.offset));
-        }
-    }
-    Ok(starts)
 }
 
 /// Compares the logs whose last records are not known to be committed with the leader's, which begin at `starts`.
@@ -158,27 +105,4 @@ fn fetch_topic(partition: &Partition, params: FetchParams) -> FetchTopic {
     };
     let topic_id = partition.topic_id().0;
     FetchTopic { topic: name.topic.as_str().into(), topic_id, partitions: vec![wanted] }
-}
-
-/// Makes a request for the starts of logs.
-fn request<'a>(
-    replica_id: i32,
-    names: impl Iterator<Item = &'a TopicPartition>,
-) -> ListOffsetsRequest {
-    let mut topics: Vec<ListOffsetsTopic> = Vec::new();
-    for name in names {
-        let partition = ListOffsetsPartition {
-            partition_index: name.partition.0,
-            timestamp: ListOffset::EARLIEST.0,
-            ..ListOffsetsPartition::default()
-        };
-        match topics.last_mut() {
-            Some(topic) if *topic.name == *name.topic => topic.partitions.push(partition),
-            Some(_) | None => topics.push(ListOffsetsTopic {
-                name: name.topic.as_str().into(),
-                partitions: vec![partition],
-            }),
-        }
-    }
-    ListOffsetsRequest { replica_id, topics, ..ListOffsetsRequest::default() }
 }

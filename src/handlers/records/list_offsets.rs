@@ -30,9 +30,6 @@ const SINCE: [(TimestampMs, i16); 4] = [
     (ListOffset::EARLIEST_PENDING_UPLOAD, 11),
 ];
 
-/// A request with this replica id is answered from this very replica, whoever leads.
-const DEBUGGING_REPLICA: i32 = -2;
-
 pub(crate) struct ListOffsets {
     pub replicas: Arc<Replicas>,
 }
@@ -46,7 +43,7 @@ impl Handler for ListOffsets {
     ) -> Outcome<ListOffsetsResponse> {
         let Call { request, version, .. } = call;
         Outcome::later(async move {
-            if request.replica_id != DEBUGGING_REPLICA {
+            if request.replica_id != ListOffsetCaller::DEBUGGER_ID {
                 let topic_partitions = || topic_partitions(&request);
                 self.replicas.until_leading(topic_partitions, Duration::MAX).await;
             }
@@ -69,7 +66,7 @@ impl ListOffsets {
         let isolation = isolation(request.isolation_level);
         let caller = match request.replica_id {
             0.. => ListOffsetCaller::Replica,
-            DEBUGGING_REPLICA => ListOffsetCaller::Debugger,
+            ListOffsetCaller::DEBUGGER_ID => ListOffsetCaller::Debugger,
             _ => ListOffsetCaller::Consumer(isolation),
         };
         let is_known = |requested: &ListOffsetsPartition| {

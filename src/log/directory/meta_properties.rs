@@ -132,10 +132,15 @@ pub fn read_partition_metadata(
     disk: &dyn Disk,
     directory: &Path,
 ) -> Result<Option<TopicId>, StorageError> {
-    let path = directory.join(PARTITION_METADATA);
-    match disk.read(&path).map_err(StorageError::io("read", &path)) {
+    let content = read_if_there(disk, &directory.join(PARTITION_METADATA))?;
+    Ok(content.and_then(parse_partition_metadata))
+}
+
+/// Reads a file; `None` if there is none.
+pub(crate) fn read_if_there(disk: &dyn Disk, path: &Path) -> Result<Option<Vec<u8>>, StorageError> {
+    match disk.read(path).map_err(StorageError::io("read", path)) {
         Err(error) if error.is_not_found() => Ok(None),
-        read => read.map(parse_partition_metadata),
+        read => read.map(Some),
     }
 }
 

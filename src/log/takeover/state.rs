@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 
+use crate::directory::meta_properties::read_if_there;
 use crate::error::StorageError;
 use crate::known::applied::{note_producer, seen_at};
 use crate::known::epochs::EpochHistory;
@@ -21,7 +22,7 @@ use crate::known::transactions::{AbortedTransaction, Transactions};
 use crate::takeover::error::ImportError;
 use crate::takeover::formats::{self, EPOCH_CHECKPOINT, SNAPSHOT, file_beside};
 use crate::takeover::indexed::{Contents, Indexed, by_indexes};
-use crate::takeover::survey::{KafkaLog, KafkaSegment, read_if_there};
+use crate::takeover::survey::{KafkaLog, KafkaSegment};
 use crate::takeover::walk::{SCAN_BYTES, Stop, Walk};
 use ottla_storage::Disk;
 use ottla_types::{Offset, ProducerId, TimestampMs};

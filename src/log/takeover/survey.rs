@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use crate::directory::free_space::kept_bytes;
-use crate::directory::meta_properties::read_partition_metadata;
+use crate::directory::meta_properties::{read_if_there, read_partition_metadata};
 use crate::error::StorageError;
 use crate::known::names::{DirectoryName, METADATA_TOPIC};
 use crate::segment::{CLEANED_SUFFIX, LOG_SUFFIX, SWAP_SUFFIX, base_offset_of};
@@ -108,14 +108,6 @@ pub(super) fn room_beyond(
     let available_bytes = space.available_bytes;
     let no_room = || ImportError::NoRoom { path: path.to_owned(), needed_bytes, available_bytes };
     available_bytes.checked_sub(needed_bytes).ok_or_else(no_room)
-}
-
-/// Reads a file; `None` if there is none.
-pub(super) fn read_if_there(disk: &dyn Disk, path: &Path) -> Result<Option<Vec<u8>>, StorageError> {
-    match disk.read(path).map_err(StorageError::io("read", path)) {
-        Err(error) if error.is_not_found() => Ok(None),
-        read => read.map(Some),
-    }
 }
 
 /// Lists the logs in a data directory of Kafka's, which must not be running.

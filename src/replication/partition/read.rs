@@ -185,6 +185,11 @@ pub enum ListOffsetCaller {
     Debugger,
 }
 
+impl ListOffsetCaller {
+    /// The replica id in the requests of a [`Self::Debugger`].
+    pub const DEBUGGER_ID: i32 = -2;
+}
+
 /// The answer to a ListOffsets request; all unknown if there is no such record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ListedOffset {
