@@ -24,6 +24,8 @@ use ottla_types::Offset;
 pub const CHECKPOINT_INTERVAL: Duration = Duration::from_millis(500);
 /// After this many syncs of one log in a row, other jobs get their turn on the thread.
 const FLUSHES_AT_A_TIME: usize = 8;
+/// The pause before a sync that lacked a file descriptor is tried again.
+const SHORTAGE_PAUSE: Duration = Duration::from_millis(50);
 
 /// The scope of a sync, noted under the writer's lock.
 #[derive(Debug)]
@@ -79,6 +81,9 @@ impl Log {
             }
             self.start_flush(wanted);
             ended.await;
+            if self.flushes.has_failed.load(Ordering::Acquire) && !self.is_poisoned() {
+                tokio::time::sleep(SHORTAGE_PAUSE).await;
+            }
         }
     }
 
@@ -99,6 +104,7 @@ impl Log {
         for _ in 0..FLUSHES_AT_A_TIME {
             // A failure poisons the log, which the waiting callers then see.
             let failed = self.flush_blocking().is_err();
+            self.flushes.has_failed.store(failed, Ordering::Release);
             self.flushes.is_running.swap(false, Ordering::AcqRel);
             self.flushes.ended.notify_waiters();
             let wanted = Offset(self.flushes.wanted.load(Ordering::Acquire));

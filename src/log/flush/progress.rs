@@ -36,6 +36,8 @@ pub(crate) struct Flushes {
     pub(super) wanted: AtomicI64,
     /// Notified when a sync has ended, successfully or not.
     pub(super) ended: Notify,
+    /// True if the last sync failed. Unless that poisoned the log, it lacked a file descriptor.
+    pub(super) has_failed: AtomicBool,
     /// True once nothing runs any more that could sync.
     pub(super) is_stopped: AtomicBool,
     /// True while `flush.ms` is running for unsynced records.

@@ -1,6 +1,8 @@
 //! The process may open only few files, or none at the moment: that is not a failure of the disk.
 
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::world::*;
 use crate::{AppendOrigin, CreateError, LogDirectory, LogEnvironment, StorageError};
@@ -48,6 +50,22 @@ fn too_many_open_files_is_not_a_disk_failure() {
         let after = open(&world.crash(seed));
         assert_eq!(after.log(&orders()).unwrap().log_end_offset(), end, "seed {seed}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn flush_waits_for_a_file_descriptor_without_spinning() {
+    let world = World::new();
+    let directory = open(&world);
+    let log = directory.create(&orders(), TOPIC_ID, small_segments()).unwrap();
+    for _ in 0..30 {
+        log.append_as_leader(batch(3), LeaderEpoch(1), AppendOrigin::Client).unwrap();
+    }
+    world.disk.set_most_open_files(Some(0));
+    let mut flush = pin!(log.flush());
+    // A paused clock advances only while nothing runs.
+    assert!(tokio::time::timeout(Duration::from_secs(1), &mut flush).await.is_err());
+    world.disk.set_most_open_files(None);
+    assert_eq!(flush.await.unwrap(), log.log_end_offset());
 }
 
 #[test]
