@@ -1,10 +1,11 @@
 //! Reads many partitions at once with a long poll (KIP-74), and waits for many acknowledgements at
 //! once.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::OptionFuture;
+use futures::future::{Fuse, FutureExt, OptionFuture};
 use smallvec::SmallVec;
 
 use super::gathered::{FetchSpec, Gathered};
@@ -187,39 +188,45 @@ async fn wait_for_all(
         let (partition, produced) = &produced[index];
         entered.enter(partition, Interest::Committed(produced.next_offset), &waiter, index);
     }
-    let synced = flush_where_needed(produced, &open);
+    // `flush.messages` may become 1 during the wait.
+    let mut flushing = BTreeSet::new();
+    let synced = Fuse::terminated();
     tokio::pin!(synced);
-    let mut all_synced = !open.iter().any(|&index| produced[index].0.flushes_before_ack());
-    let mut moved = open.clone();
+    let mut moved = open;
     loop {
+        let flushing_before = flushing.len();
         for index in moved {
-            if results[index].is_none() {
-                let (partition, produced) = &produced[index];
-                results[index] = partition.committed(produced);
+            let (partition, produced) = &produced[index];
+            results[index] = results[index].or_else(|| partition.committed(produced));
+            if results[index].is_none() && partition.flushes_before_ack() {
+                flushing.insert(index);
             }
         }
         if results.iter().all(Option::is_some) {
             return;
         }
+        if flushing.len() > flushing_before {
+            synced.set(flush_all(produced, flushing.clone()).fuse());
+        }
         moved = tokio::select! {
             biased;
-            failed = &mut synced, if !all_synced => {
-                all_synced = true;
+            failed = &mut synced => {
                 for index in failed {
-                    results[index] = Some(Err(ErrorCode::KafkaStorageError));
+                    results[index].get_or_insert(Err(ErrorCode::KafkaStorageError));
                 }
-                open.clone()
+                flushing.iter().copied().collect()
             }
             moved = waiter.moved() => moved,
         };
     }
 }
 
-/// Syncs the records that must be synced before they are acknowledged. Returns those that could not
-/// be.
-async fn flush_where_needed(produced: &[(Arc<Partition>, Produced)], open: &[usize]) -> Vec<usize> {
-    let flushes = open.iter().filter(|&&index| produced[index].0.flushes_before_ack());
-    let flushes = flushes.map(|&index| async move {
+/// Syncs the records at `indexes`. Returns those that could not be synced.
+async fn flush_all(
+    produced: &[(Arc<Partition>, Produced)],
+    indexes: BTreeSet<usize>,
+) -> Vec<usize> {
+    let flushes = indexes.into_iter().map(|index| async move {
         match produced[index].0.sync().await {
             Ok(()) => None,
             Err(_reported) => Some(index),

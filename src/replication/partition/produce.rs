@@ -297,7 +297,8 @@ impl Partition {
             return Some(Err(error));
         }
         if self.flushes_before_ack() && self.log().flushed_offset() < produced.next_offset {
-            return None;
+            // A follower may cut the records off, and then no sync ever reaches them.
+            return self.role.read().leading().err().map(Err);
         }
         if produced.acks != -1 {
             return Some(Ok(()));

@@ -1,12 +1,15 @@
 //! Topics that are deleted and created again, directories that fail, syncs before acknowledgements.
 
+use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::cluster::{Cluster, batch, eventually, orders, settings};
+use crate::throttle::ThrottledReplicas;
 use ottla_log::{AppendOrigin, LogOwner};
 use ottla_storage::Disk;
 use ottla_topic_config::TopicConfig;
-use ottla_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
+use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicId, TopicPartition};
 
 #[tokio::test]
 async fn recreated_topic_begins_empty() {
@@ -224,6 +227,22 @@ async fn with_flush_messages_1_nothing_unsynced_is_acknowledged() {
     for node in [2, 3] {
         assert_eq!(cluster.log_on(node).flushed_offset(), end, "node {node}");
     }
+}
+
+#[tokio::test]
+async fn waiting_write_is_synced_if_flush_messages_becomes_1() {
+    let cluster = Cluster::with_orders(3).await;
+    let partition = cluster.orders_on(1);
+    let produced = partition.produce(batch(3), -1).unwrap();
+    let wait = vec![(Arc::clone(&partition), produced)];
+    let mut waiting = pin!(cluster.node(1).replicas.wait_committed(wait, Duration::from_secs(10)));
+    assert!(futures::poll!(&mut waiting).is_pending(), "the followers have not run yet");
+    let flushing = TopicConfig { flush_before_ack: true, ..settings(3) };
+    let image = cluster.node(1).replicas.image();
+    let throttled = ThrottledReplicas::of(&image, image.topic("orders").unwrap(), NodeId(1));
+    partition.configure(&flushing, &throttled);
+    assert_eq!(waiting.await, [Ok(())]);
+    assert_eq!(cluster.log_on(1).flushed_offset(), produced.next_offset);
 }
 
 #[tokio::test]
