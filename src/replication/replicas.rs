@@ -206,6 +206,11 @@ impl Replicas {
         &self.context.traffic
     }
 
+    /// True while the broker has its session, and so hears of changes to the metadata.
+    pub fn is_live(&self) -> bool {
+        self.context.host.is_live()
+    }
+
     /// The newest metadata that this node has, which may not be applied here yet.
     pub fn image(&self) -> Arc<Image> {
         self.metadata.image()

@@ -17,6 +17,7 @@ use crate::partition_log::Log;
 use crate::replace::ReplacementFile;
 use crate::segment::{ReadMode, Segment};
 use ottla_record::{BatchHeader, RecordError, raw_records};
+use ottla_topic_config::TopicConfig;
 use ottla_types::{Offset, ProducerId, TimestampMs};
 
 /// The resources that a pass may use.
@@ -98,6 +99,8 @@ pub enum Step {
 pub struct Cleaning {
     log: Arc<Log>,
     limits: PassLimits,
+    /// The topic's settings when the pass began.
+    config: Arc<TopicConfig>,
     now: TimestampMs,
     /// New delete horizons count from this time.
     horizons_from: TimestampMs,
@@ -154,7 +157,7 @@ impl Cleaning {
     /// Begins a pass over the part of `log` that may be compacted; `None` if there is nothing to
     /// do.
     pub fn begin(log: &Arc<Log>, limits: PassLimits, now: TimestampMs) -> Option<Cleaning> {
-        let cuts = log.cuts();
+        let (cuts, config) = (log.cuts(), log.config());
         let part = log.cleanable(now)?;
         if part.dirty_bytes == 0 {
             return None;
@@ -176,6 +179,7 @@ impl Cleaning {
         Some(Cleaning {
             log: Arc::clone(log),
             limits,
+            config,
             now,
             horizons_from: now,
             part,
@@ -227,6 +231,14 @@ impl Cleaning {
     fn go_on(&mut self, budget_bytes: u64) -> Result<Step, CleanError> {
         if self.log.cuts() != self.cuts {
             return Err(CleanError::Interrupted("the log was truncated"));
+        }
+        // An operator who takes a mistake back must not lose what the pass has yet to remove.
+        let config = self.log.config();
+        if !config.cleanup_compact
+            || config.min_compaction_lag > self.config.min_compaction_lag
+            || config.delete_retention > self.config.delete_retention
+        {
+            return Err(CleanError::Interrupted("the topic's settings now keep more records"));
         }
         let mut done = 0;
         while done < budget_bytes {

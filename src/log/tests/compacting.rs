@@ -304,6 +304,27 @@ fn failed_or_dropped_compaction_pass_leaves_a_whole_log() {
 }
 
 #[test]
+fn compaction_pass_stops_when_the_settings_keep_more() {
+    let hour = Duration::from_secs(3_600);
+    for keeps_more in [
+        TopicConfig { cleanup_compact: false, cleanup_delete: true, ..compacted() },
+        TopicConfig { min_compaction_lag: hour, ..compacted() },
+        TopicConfig { delete_retention: hour, ..compacted() },
+    ] {
+        let world = World::new();
+        let (directory, log) = compacted_log(&world);
+        write(&world, &log, &[("a", Some("1")), ("b", Some("2")), ("a", Some("3"))]);
+        settle(&directory, &log);
+        let mut cleaning = Cleaning::begin(&log, LIMITS, world.clock.wall()).unwrap();
+        log.set_config(TopicConfig { max_message_bytes: 9_999, ..compacted() });
+        cleaning.step(1).expect("other settings do not stop it");
+        log.set_config(keeps_more);
+        assert!(matches!(cleaning.step(u64::MAX), Err(CleanError::Interrupted(_))));
+        assert_eq!(content(&log).len(), 3);
+    }
+}
+
+#[test]
 fn truncation_lowers_the_compacted_offset() {
     let world = World::new();
     let (directory, log) = compacted_log(&world);

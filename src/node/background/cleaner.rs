@@ -74,7 +74,7 @@ impl Cleaner {
             let config = this.live.current().cleaner.clone();
             let now = this.clock.monotonic();
             paused.retain(|_, until| *until > now);
-            let may_compact = config.is_enabled && now >= this.compacts_from;
+            let may_compact = this.is_on() && now >= this.compacts_from;
             let threads = if may_compact { config.threads.min(MOST_AT_ONCE) } else { 0 };
             let logs = if threads > 0 { this.compacted_logs().await } else { Vec::new() };
             this.roll_what_is_overdue(&logs).await;
@@ -189,12 +189,15 @@ impl Cleaner {
 
     /// Returns the bytes per second that are allowed now.
     fn rate(&self) -> Result<f64, PassError> {
-        let current = self.live.current();
-        if current.cleaner.is_enabled {
-            Ok(current.cleaner.max_bytes_per_second)
-        } else {
-            Err(PassError::SwitchedOff)
+        match self.is_on() {
+            true => Ok(self.live.current().cleaner.max_bytes_per_second),
+            false => Err(PassError::SwitchedOff),
         }
+    }
+
+    /// A broker without a session may have missed that a topic is not to be compacted any more.
+    fn is_on(&self) -> bool {
+        self.live.current().cleaner.is_enabled && self.replicas.is_live()
     }
 
     /// Logs how a pass ended. Returns how long the log is to be left alone.
