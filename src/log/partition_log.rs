@@ -39,8 +39,11 @@ use ottla_types::{
     TopicId, TopicPartition, watch,
 };
 
+/// Numbers the logs of the process, across its directories.
+static OPENED_LOGS: AtomicU64 = AtomicU64::new(0);
+
 /// The state behind the writer's lock, which appending and truncating take.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Writer {
     pub(crate) producers: Producers,
     pub(crate) verifications: Verifications,
@@ -293,7 +296,7 @@ impl Log {
             trimming: Mutex::default(),
             writer: Mutex::new(Writer {
                 producers: parts.producers,
-                verifications: Verifications::default(),
+                verifications: Verifications::new(OPENED_LOGS.fetch_add(1, Ordering::Relaxed)),
                 active_since: now,
             }),
             epochs: RwLock::new(parts.epochs),

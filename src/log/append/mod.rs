@@ -329,6 +329,11 @@ pub(crate) fn check_producer(
     let is_open = writer.producers.is_in_transaction(producer, epoch);
     if header.is_transactional() {
         if !is_open && !writer.verifications.holds(producer, epoch, guard) {
+            // Clients take INVALID_TXN_STATE as fatal, and this transaction may well be open.
+            if guard.is_some_and(|it| !writer.verifications.has_issued(it)) {
+                let message = "The replica has moved since the transaction was verified.";
+                return Err(InvalidBatch::new(ErrorCode::NotLeaderOrFollower, message).into());
+            }
             return Err(ProducerError::NotInTransaction(producer).into());
         }
     } else if is_open {

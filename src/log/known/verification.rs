@@ -14,7 +14,10 @@ const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
 
 /// Allows the first append of one transaction, until a marker is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct VerificationGuard(u64);
+pub struct VerificationGuard {
+    issuer: u64,
+    number: u64,
+}
 
 #[derive(Debug)]
 struct Verifying {
@@ -24,13 +27,24 @@ struct Verifying {
 }
 
 /// The guards of one log.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Verifications {
+    /// Differs from that of every other log in the process.
+    issuer: u64,
     producers: BTreeMap<ProducerId, Verifying>,
     last: u64,
 }
 
 impl Verifications {
+    pub fn new(issuer: u64) -> Self {
+        Self { issuer, producers: BTreeMap::new(), last: 0 }
+    }
+
+    /// False for a guard of the log that the partition had before it was moved or reassigned.
+    pub fn has_issued(&self, guard: VerificationGuard) -> bool {
+        guard.issuer == self.issuer
+    }
+
     /// Returns the guard of a producer, which all its requests share. A late request with an older
     /// epoch gets one that does not hold.
     pub fn begin(
@@ -45,7 +59,7 @@ impl Verifications {
             return known.guard;
         }
         self.last += 1;
-        let guard = VerificationGuard(self.last);
+        let guard = VerificationGuard { issuer: self.issuer, number: self.last };
         if self.producers.get(&producer).is_none_or(|known| known.epoch < epoch) {
             self.producers.insert(producer, Verifying { epoch, guard, since: now });
         }
@@ -91,7 +105,7 @@ mod tests {
     #[test]
     fn verification_guard_holds_for_one_epoch_until_a_marker_is_written() {
         let (producer, epoch, now) = (ProducerId(7), ProducerEpoch(3), Monotonic::default());
-        let mut verifications = Verifications::default();
+        let mut verifications = Verifications::new(0);
         assert!(!verifications.holds(producer, epoch, None));
         let guard = verifications.begin(producer, epoch, now);
         assert_eq!(verifications.begin(producer, epoch, now), guard, "for both of two requests");

@@ -12,7 +12,9 @@ use ottla_record::{BatchBuilder, EndTransactionMarker, batches};
 use ottla_storage::{Disk, Operation};
 use ottla_topic_config::TopicConfig;
 use ottla_types::random::SeededRandom;
-use ottla_types::{Clock, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition};
+use ottla_types::{
+    Clock, ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition,
+};
 
 /// Two disks of one machine, each with a data directory.
 struct Machine {
@@ -197,6 +199,20 @@ fn transactional(log: &Log, id: i64, sequence: i32) {
     let mut builder = builder.producer(ProducerId(id), ProducerEpoch(0), sequence).transactional();
     builder.push(START, Some(b"a"), Some(b"aborted"), &[]).unwrap();
     append(log, builder.build().unwrap(), in_transaction(log, id));
+}
+
+#[test]
+fn first_write_of_a_transaction_that_was_verified_before_a_move_may_be_retried() {
+    let machine = Machine::new();
+    let (open, log) = machine.open().with_log();
+    let verified_before = in_transaction(&log, 8);
+    let moved = open.promote(&log, &open.future(&log)).unwrap();
+    let verified_after = in_transaction(&moved, 8);
+    let builder = BatchBuilder::new(Offset::ZERO).producer(ProducerId(8), ProducerEpoch(0), 0);
+    let records = fill(builder.transactional(), 1);
+    let write = |origin| moved.append_as_leader(records.clone(), LeaderEpoch(4), origin);
+    assert_eq!(write(verified_before).unwrap_err().error_code(), ErrorCode::NotLeaderOrFollower);
+    write(verified_after).unwrap();
 }
 
 /// The cleaner removes the records of an aborted transaction after they were copied, and forgets
