@@ -76,6 +76,11 @@ fn decide(
             return Err(ErrorCode::InvalidTxnState);
         }
         if !(raises_epoch && known.has_marker_epoch()) {
+            if !raises_epoch {
+                // The request may be about a later transaction, which a successor of this coordinator has begun. A
+                // record holds the response back until it is committed, which a deposed coordinator cannot achieve.
+                draft.record(&request.id, Some(known.clone()));
+            }
             return Ok(TransactionResponse::Producer(present));
         }
         // The coordinator's own abort has used up the epochs.

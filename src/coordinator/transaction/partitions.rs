@@ -15,7 +15,8 @@ pub(super) fn add(draft: &mut Draft<'_>, request: TransactionRequest<AddPartitio
         Err(error) => return draft.reply(request_id, TransactionResponse::Refused(error)),
     };
     let is_open = before.state == State::Ongoing;
-    if !is_open || !body.partitions.is_subset(&before.partitions) {
+    // With one epoch for all transactions, only a record shows that this coordinator knows the latest one.
+    if !is_open || !body.raises_epoch || !body.partitions.is_subset(&before.partitions) {
         let now = draft.now.wall;
         let mut next = Transaction {
             state: State::Ongoing,

@@ -62,6 +62,25 @@ fn retried_end_txn_of_a_v2_transaction_gets_kafkas_code_in_each_state() {
     }
 }
 
+/// A deposed coordinator cannot tell them from requests about the next transaction, and cannot commit a record.
+#[test]
+fn repeated_requests_of_an_old_client_succeed_only_with_a_record() {
+    let first = producer(101, 0);
+    for state in [State::Ongoing, State::CompleteCommit, State::CompleteAbort] {
+        let mut bench = in_state(state, OLD);
+        let (before, records) = (bench.transaction().clone(), bench.log.len());
+        let (response, expected) = match state {
+            State::Ongoing => (bench.add(first, 0, OLD), TransactionResponse::Done),
+            _ => {
+                let response = bench.end(first, state == State::CompleteCommit, OLD);
+                (response, TransactionResponse::Producer(first))
+            }
+        };
+        assert_eq!(response, expected);
+        assert_eq!((bench.transaction(), bench.log.len()), (&before, records + 1), "{state:?}");
+    }
+}
+
 /// A repeated request must not end the transaction after the one that it was for.
 #[test]
 fn late_end_txn_is_producer_fenced_and_spares_the_next_transaction() {
