@@ -115,7 +115,11 @@ impl Copier {
             is_same_log: true,
         };
         match reader.read(&sources).await {
-            Ok(producers) => Ok(Some(producers)),
+            Ok(producers) => {
+                // An upload that fails again and again would read the objects each time.
+                self.producers = Some((offset, producers.clone()));
+                Ok(Some(producers))
+            }
             Err(error) if error.is_lost() => {
                 tracing::warn!(partition = %claim.view.name(), %error, "an object before offset {offset} cannot be read: the next one knows fewer producers");
                 Ok(None)
@@ -125,11 +129,17 @@ impl Copier {
     }
 }
 
+pub(crate) fn may_copy(claim: &Claim) -> bool {
+    let remote = &claim.partition.log().config().remote;
+    // A mirror's log is cut back when its source loses records.
+    remote.is_enabled && !remote.copy_disabled && !claim.partition.is_read_only()
+}
+
 /// The segment that is to be copied now.
 async fn due(claim: &Claim) -> Result<Option<UploadCandidate>, Setback> {
     let (log, parts) = (claim.partition.log(), &claim.context.parts);
     let (from, config) = (claim.tiered_end(), log.config());
-    if log.backlog_from(from).sealed_segments == 0 {
+    if !may_copy(claim) || log.backlog_from(from).sealed_segments == 0 {
         return Ok(None);
     }
     // Below this offset nothing is truncated, and every transaction is decided.

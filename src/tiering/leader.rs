@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 
 use super::claim::{Claim, Setback, id_of, unreachable_coordinator};
 use super::context::TieringContext;
-use super::copy::Copier;
+use super::copy::{Copier, may_copy};
 use super::reader::RemoteReader;
 use super::seen::Lookout;
 use super::view::{RemoteView, Work};
@@ -166,9 +166,7 @@ impl<'a> Rounds<'a> {
     /// Returns true if it has copied a segment.
     async fn copy(&mut self) -> Result<bool, Setback> {
         let (claim, log) = (self.claim, self.claim.partition.log());
-        let remote = &log.config().remote;
-        // A mirror's log is cut back when its source loses records.
-        if !remote.is_enabled || remote.copy_disabled || claim.partition.is_read_only() {
+        if !may_copy(claim) {
             return Ok(false);
         }
         // While older segments wait, more of them would help nobody.
