@@ -248,6 +248,27 @@ async fn start_that_cannot_work_is_refused_with_a_sentence_and_stores_nothing() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn promotion_of_all_topics_names_a_missing_one_although_the_others_are_promoted() {
+    let (here, source) = pair().await;
+    source.create("a1").await;
+    source.produce("a1").await.unwrap();
+    here.client.start_mirror(&mirror("2:9092", &["a*"])).await.unwrap();
+    here.caught_up("a1", 1).await;
+    here.promote(&Promotion { topics: vec!["a1".to_owned()], ..Default::default() }).await;
+    here.promote(&Promotion::default()).await;
+    here.create("a2").await;
+    source.create("a2").await;
+    let missing = until("the missing topic", async || {
+        let report = here.client.promote_mirrored(&Promotion::default()).await.unwrap();
+        (report.progress == PromotionProgress::Waiting).then_some(report.missing)
+    })
+    .await;
+    assert!(missing.iter().any(|it| it.is_lasting && it.sentence.contains("a2")), "{missing:?}");
+    source.node.stop().await;
+    here.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn promotion_waits_for_a_source_that_is_gone_unless_it_is_forced() {
     let (here, source) = pair().await;
     source.create("a").await;

@@ -61,13 +61,20 @@ impl MirrorDriver {
         for of_source in &candidates {
             self.judge(&image, of_source, request, &mut verdict).await;
         }
+        let is_read_only = chosen.iter().any(|topic| image.mirrors.is_read_only(*topic));
+        let is_sealing = candidates.is_empty() && is_read_only;
+        if request.topics.is_empty() && !request.is_forced && !is_sealing {
+            for mirror in chosen_sources(&image, request.source.as_deref()).map_err(invalid)? {
+                self.judge_promoted(&image, mirror, &mut verdict).await;
+            }
+        }
         let mut progress = PromotionProgress::Sealing;
-        if candidates.is_empty() {
-            if !chosen.iter().any(|topic| image.mirrors.is_read_only(*topic)) {
+        if !verdict.missing.is_empty() && !request.is_forced {
+            progress = PromotionProgress::Waiting;
+        } else if candidates.is_empty() {
+            if !is_read_only {
                 progress = PromotionProgress::Promoted;
             }
-        } else if !verdict.missing.is_empty() && !request.is_forced {
-            progress = PromotionProgress::Waiting;
         } else if request.validate_only {
             progress = PromotionProgress::Ready;
         } else {
@@ -188,6 +195,28 @@ impl MirrorDriver {
                     let _ = tokio::time::timeout(FORCED_PATIENCE, copied).await;
                 }
             }
+        }
+    }
+
+    /// A source whose topics here were all promoted by name may have others that the mirror is still to take.
+    async fn judge_promoted(&self, image: &Image, mirror: &Mirror, verdict: &mut Verdict) {
+        let topics = topics_from(image, &mirror.cluster_id);
+        if mirror.topics.included.is_subset(&mirror.topics.excluded)
+            || topics.iter().any(|(topic, _)| image.mirrors.is_read_only(topic.id))
+        {
+            return;
+        }
+        let listing =
+            async { self.view_of(&mirror.connection).await?.list(&mirror.cluster_id).await };
+        match listing.await {
+            Ok(listing) => {
+                judge_other_topics(&Matching::of(image, mirror, &listing), false, verdict)
+            }
+            // It may be shut down, which must not hold up other sources.
+            Err(reason) => verdict.warnings.push(format!(
+                "source {} may have topics that are not here: {reason}",
+                mirror.cluster_id
+            )),
         }
     }
 
