@@ -40,9 +40,10 @@ pub fn check(history: &History, report: &mut Report) {
             }
         }
     }
-    for (log, most) in requested {
-        if let Some(read) = history.final_reads.get(&log).filter(|read| read.start > most) {
-            report.add(Anomaly::LostWrite, history.excuse(log, None), &[], || {
+    for (log, read) in &history.final_reads {
+        let most = requested.get(log).copied().unwrap_or_default();
+        if read.start > most {
+            report.add(Anomaly::LostWrite, history.excuse(*log, None), &[], || {
                 format!("{log} begins at {}, and nobody asked for more than {most}", read.start)
             });
         }

@@ -1,6 +1,6 @@
 //! Evidence that a value lies at an offset.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_types::Offset;
 
@@ -31,7 +31,16 @@ pub struct Witness {
     pub operation: Option<usize>,
 }
 
-/// The end of a transaction, as far as its client knows.
+impl Witness {
+    /// True for the final read, and for a read_committed consumer.
+    pub fn is_read_as_committed(&self, history: &History) -> bool {
+        self.operation.is_none_or(|place| {
+            matches!(&history.operations[place].action, Action::Poll { committed: true, .. })
+        })
+    }
+}
+
+/// The end of a transaction, as far as its client or a reader knows.
 #[derive(Debug, Clone, Copy)]
 pub struct Ending {
     /// The first operation that asked for the commit.
@@ -76,6 +85,7 @@ impl<'a> Evidence<'a> {
             certain: BTreeMap::new(),
             history,
         };
+        evidence.settle_unanswered_commits();
         evidence.certain = evidence.certain_offsets();
         evidence
     }
@@ -109,6 +119,19 @@ impl<'a> Evidence<'a> {
     /// Returns the witnesses of each log and offset together.
     pub fn by_offset(&self) -> impl Iterator<Item = &[Witness]> {
         self.witnesses.chunk_by(|a, b| (a.log, a.offset) == (b.log, b.offset))
+    }
+
+    /// A commit without an answer has taken effect if a read_committed consumer got one of its records.
+    fn settle_unanswered_commits(&mut self) {
+        let polled = self.witnesses.iter().filter(|it| it.strength == Strength::Read);
+        let committed = polled.filter(|it| it.is_read_as_committed(self.history));
+        let sends = committed.filter_map(|it| self.sender(it.log, it.value));
+        let shown: BTreeSet<_> = sends.filter_map(|(_, _, send)| send.transaction).collect();
+        for (transaction, ending) in &mut self.endings {
+            if ending.fate == Fate::Unknown && shown.contains(transaction) {
+                ending.fate = Fate::Committed;
+            }
+        }
     }
 
     fn certain_offsets(&self) -> BTreeMap<Log, Vec<Offset>> {

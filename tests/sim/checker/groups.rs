@@ -81,7 +81,8 @@ impl Register {
             .iter()
             .filter(|write| read.value != Some(write.value) && self.certain(write) < read.invoked)
             .max_by_key(|write| write.invoked);
-        let replaced = |write: &Write| newer.is_some_and(|newer| write.completed < newer.invoked);
+        let replaced =
+            |write: &Write| newer.is_some_and(|newer| self.certain(write) < newer.invoked);
         let is_explained = match read.value {
             None => newer.is_none(),
             Some(value) => self.writes.iter().any(|write| {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::evidence::{Evidence, Fate, Strength, Witness};
-use super::history::{Action, History, Outcome, Send, TransactionId};
+use super::history::{History, Outcome, Send, TransactionId};
 use super::report::{Allowed, Anomaly, Report};
 
 pub fn check(history: &History, evidence: &Evidence<'_>, report: &mut Report) {
@@ -30,10 +30,7 @@ fn within(
     operations: &[usize],
     report: &mut Report,
 ) {
-    let committed = witness.operation.is_none_or(|place| {
-        matches!(&history.operations[place].action, Action::Poll { committed: true, .. })
-    });
-    let allowed = (!committed).then_some(Allowed::NotPromised);
+    let allowed = (!witness.is_read_as_committed(history)).then_some(Allowed::NotPromised);
     if evidence.fate(send) == Fate::Aborted {
         let why = "its transaction was aborted";
         return add(Anomaly::AbortedRead, allowed, operations, why, witness, report);

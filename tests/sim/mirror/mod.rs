@@ -146,6 +146,9 @@ impl Mirroring {
             let mirrored: Vec<_> =
                 read.records.extract_if(.., |(offset, _)| *offset < end).collect();
             copy.check_final_read(read.start, &mirrored, original).map_err(complaint)?;
+            // That has compared the start with the source's.
+            let start = read.start;
+            self.around.recorder.allow_start(history, "source", log, start);
         }
         Ok(())
     }

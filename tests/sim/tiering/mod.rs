@@ -41,7 +41,7 @@ use ottla_types::{Offset, TimestampMs, TopicIdPartition};
 use parking_lot::Mutex;
 use turmoil::Sim;
 
-use crate::checker::history::{Action, History, Operation, Outcome};
+use crate::checker::history::History;
 use crate::invariants::Invariants;
 use crate::workload::{Surroundings, TOPIC};
 use crate::world::copies::is_copy;
@@ -373,13 +373,7 @@ impl Tiers {
                 self.plan.is_unclean && tiered.name.topic.as_str() == TOPIC;
             if self.plan.retention != Retention::Forever {
                 // Each move of the log start has been checked against the retention.
-                let (before, now) = (tiered.ledger.start, self.around.trace.now());
-                history.operations.push(Operation {
-                    process: recorder.process("retention"),
-                    invoked: now,
-                    completed: Duration::MAX,
-                    action: Action::DeleteRecords { log, before, outcome: Outcome::Unknown },
-                });
+                recorder.allow_start(history, "retention", log, tiered.ledger.start);
             }
         }
         Ok(())

@@ -11,6 +11,7 @@ use ottla_protocol::messages::offset_commit::{
 use ottla_protocol::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
 };
+use ottla_types::ErrorCode;
 use uuid::Uuid;
 
 use super::{Surroundings, TOPIC};
@@ -62,13 +63,17 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
         let Some((address, (topic_id, _))) = coordinator.take().zip(topic) else { continue };
         if std::mem::replace(&mut is_read, false) {
             let change = (random.below(DELETES) > 0).then_some(next);
-            let is_done = write(&mut client, &address, topic_id, change).await;
-            around.trace.note(NAME, format_args!("writes {change:?} at {address}: {is_done}"));
-            if !is_done {
-                register.unanswered.push(change);
-                continue;
+            let code = write(&mut client, &address, topic_id, change).await;
+            around.trace.note(NAME, format_args!("writes {change:?} at {address}: {code:?}"));
+            match code {
+                Some(ErrorCode::None) => register.known = change,
+                // Nothing was deleted, so this excuses no later loss.
+                Some(ErrorCode::GroupIdNotFound) if change.is_none() => register.read(None)?,
+                _ => {
+                    register.unanswered.push(change);
+                    continue;
+                }
             }
-            register.known = change;
         } else {
             let Some(fetched) = fetch(&mut client, &address, topic_id).await else { continue };
             register.read(fetched).map_err(|what| format!("{what}, by {address}"))?;
@@ -80,17 +85,17 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
     Ok(())
 }
 
-/// Returns true if the change is acknowledged.
+/// Returns the response's error code, if a response comes.
 async fn write(
     client: &mut Client,
     coordinator: &HostPort,
     topic_id: Uuid,
     change: Committed,
-) -> bool {
+) -> Option<ErrorCode> {
     let Some(committed_offset) = change else {
         let request = DeleteGroupsRequest { groups_names: vec![NAME.into()] };
-        let response = client.ask(coordinator, &request).await;
-        return response.is_ok_and(|it| it.results[0].error_code == 0);
+        let response = client.ask(coordinator, &request).await.ok()?;
+        return ErrorCode::from_code(response.results[0].error_code);
     };
     let partitions = vec![OffsetCommitRequestPartition { committed_offset, ..Default::default() }];
     let request = OffsetCommitRequest {
@@ -99,8 +104,8 @@ async fn write(
         topics: vec![OffsetCommitRequestTopic { name: TOPIC.into(), topic_id, partitions }],
         ..Default::default()
     };
-    let response = client.ask(coordinator, &request).await;
-    response.is_ok_and(|it| it.topics[0].partitions[0].error_code == 0)
+    let response = client.ask(coordinator, &request).await.ok()?;
+    ErrorCode::from_code(response.topics[0].partitions[0].error_code)
 }
 
 async fn fetch(client: &mut Client, coordinator: &HostPort, topic_id: Uuid) -> Option<Committed> {

@@ -143,6 +143,16 @@ impl Recorder {
         history.final_reads = final_reads;
         history
     }
+
+    /// Tells the checker that `cause`, which is no client, may have deleted the records below `before`.
+    pub fn allow_start(&self, history: &mut History, cause: &str, log: Log, before: Offset) {
+        history.operations.push(Operation {
+            process: self.process(cause),
+            invoked: self.trace.now(),
+            completed: Duration::MAX,
+            action: Action::DeleteRecords { log, before, outcome: Outcome::Unknown },
+        });
+    }
 }
 
 /// Returns a record's value as it lies in a log.

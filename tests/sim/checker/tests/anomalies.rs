@@ -43,16 +43,35 @@ fn checker_detects_lost_writes() {
              final 0: 0=7",
         ),
         (
+            "gone from the start, although nobody deleted anything",
+            LostWrite,
+            "p1 send 7 -> 0
+             final 1:",
+            "p1 send 7 -> 0
+             final 0: 0=7",
+        ),
+        (
+            "read as committed, and gone, while the commit has no answer",
+            LostWrite,
+            "p1 send 7 tx=1 -> 0
+             p1 commit 1 -> unknown
+             c1 poll-committed 0: 0=7
+             final 0:",
+            "p1 send 7 tx=1 -> 0
+             p1 commit 1 -> unknown
+             final 0:",
+        ),
+        (
             "acknowledged, and gone from the middle",
             LostWrite,
             "p1 send 7 -> 0
              p1 send 8 -> 1
              p1 send 9 -> 2
              final 0: 0=7 2=9",
-            // Retention removed it.
             "p1 send 7 -> 0
              p1 send 8 -> 1
              p1 send 9 -> 2
+             a1 forget 2 -> 2
              final 2: 2=9",
         ),
         (
@@ -286,10 +305,10 @@ fn checker_detects_nonmonotonic_sends() {
             NonmonotonicSend,
             "[0..9] p1 send 7 idempotent -> unknown
              [1..9] p1 send 8 idempotent -> 4
-             final 4: 4=8 5=7",
+             final 0: 4=8 5=7",
             "[0..9] p1 send 7 idempotent -> unknown
              [1..9] p1 send 8 idempotent -> 4
-             final 3: 3=7 4=8",
+             final 0: 3=7 4=8",
         ),
         (
             "a record of which nobody was told went before one that was acknowledged",

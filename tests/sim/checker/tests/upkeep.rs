@@ -103,6 +103,21 @@ fn checker_detects_offset_commits_of_fenced_members() {
 }
 
 #[test]
+fn checker_lets_an_unanswered_commit_take_effect_only_once() {
+    each(&[(
+        "an offset comes back",
+        StaleOffset,
+        "m1 done 5 -> unknown
+         m1 where -> 5
+         m1 done 9 -> ok
+         m1 where -> 5",
+        "m1 done 5 -> unknown
+         m1 done 9 -> ok
+         m1 where -> 5",
+    )]);
+}
+
+#[test]
 fn checker_detects_deleted_reads_and_deletion_beyond_the_request() {
     each(&[
         (
