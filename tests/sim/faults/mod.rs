@@ -571,20 +571,18 @@ impl Faults {
 }
 
 fn active_controller(machines: &[Arc<Machine>]) -> Option<&Arc<Machine>> {
-    machines.iter().find(|it| it.server().is_some_and(|server| server.controller().is_active()))
+    // A controller that is paused or cut off may not know of its successor, nor of the entries since.
+    let offset = |it: &Machine| Some(it.server()?.controller().metadata().image().offset());
+    let newest = machines.iter().filter_map(|it| offset(it)).max();
+    let is_active = |it: &Machine| it.server().is_some_and(|it| it.controller().is_active());
+    machines.iter().find(|it| is_active(it) && offset(it) == newest)
 }
 
 fn have_voters_all_entries(machines: &[Arc<Machine>]) -> bool {
-    // A controller that is paused or cut off may not know of its successor, nor of the entries since.
-    let servers = || machines.iter().filter_map(|it| it.server());
-    let newest = servers().map(|it| it.controller().metadata().image().offset()).max();
-    let mut active = servers().filter(|it| it.controller().is_active());
-    active.find(|it| Some(it.controller().metadata().image().offset()) == newest).is_some_and(
-        |server| {
-            let voters = server.controller().quorum().voters;
-            voters.windows(2).all(|pair| pair[0].log_end == pair[1].log_end)
-        },
-    )
+    active_controller(machines).and_then(|it| it.server()).is_some_and(|server| {
+        let voters = server.controller().quorum().voters;
+        voters.windows(2).all(|pair| pair[0].log_end == pair[1].log_end)
+    })
 }
 
 /// Ends the machine's process. Without power its unsynced writes are lost, too.

@@ -212,8 +212,11 @@ impl Operator<'_> {
         let Some(number) = self.plan.instances.iter().position(|it| it.is_static) else {
             return Ok(());
         };
-        let (began, owners) = (self.begin(), self.owners());
         let coordinator = self.scene.lock().cluster.coordinator;
+        // It may just have moved.
+        self.until_threads_know_the_coordinator().await;
+        self.settle("before a static instance restarts").await;
+        let (began, owners) = (self.begin(), self.owners());
         self.stop(number, Order::Close).await;
         self.order([number], Order::Run);
         self.settle("after the restart of a static instance").await;
@@ -259,16 +262,20 @@ impl Operator<'_> {
         let (began, from) =
             (self.begin(), self.scene.lock().cluster.coordinator.map(|(node, _)| node));
         self.insist("moves the coordinator", async |it| it.depose(partition, from).await).await;
-        let moved = self.around.trace.now();
-        let have_followed = async |it: &mut Self| {
-            let scene = it.scene.lock();
-            let late = scene.threads.keys().find(|id| scene.heard_at[*id] < moved + SETTLING);
-            late.map_or(Ok(()), |id| Err(format!("{id} has no answer")))
-        };
-        self.insist("the threads follow", have_followed).await;
+        self.until_threads_know_the_coordinator().await;
         self.settle("with another coordinator").await;
         let needless = self.moves(began).pop();
         needless.map_or(Ok(()), |it| Err(format!("the coordinator moves, and that costs {it:?}")))
+    }
+
+    async fn until_threads_know_the_coordinator(&mut self) {
+        let settled = self.around.trace.now() + SETTLING;
+        let have_followed = async |it: &mut Self| {
+            let scene = it.scene.lock();
+            let late = scene.threads.keys().find(|id| scene.heard_at[*id] < settled);
+            late.map_or(Ok(()), |id| Err(format!("{id} has no answer")))
+        };
+        self.insist("the threads follow", have_followed).await;
     }
 
     /// Succeeds once another node than `from` coordinates.

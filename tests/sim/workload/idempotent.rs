@@ -48,9 +48,9 @@ struct Pending {
     under_way: bool,
     /// It may be in the log.
     doubtful: bool,
-    /// It was last sent to an earlier leader than other batches. That may lack acknowledged ones, and real clients never go
-    /// back to it (KIP-320).
-    is_misdirected: bool,
+    /// The broker that got it last must have had all batches before it. It need not if one of them was still under way, perhaps
+    /// on an older connection. Nor need an earlier leader than theirs, to which real clients never go back (KIP-320).
+    was_next: bool,
 }
 
 /// The batches for one partition, in their order.
@@ -211,7 +211,7 @@ impl Producer {
             places,
             under_way: false,
             doubtful: false,
-            is_misdirected: false,
+            was_next: false,
         });
     }
 
@@ -232,7 +232,7 @@ impl Producer {
             return Ok(());
         };
         lane.leader_epoch = lane.leader_epoch.max(leader_epoch);
-        for pending in lane.pending.iter_mut().filter(|pending| !pending.under_way) {
+        for (place, pending) in lane.pending.iter_mut().enumerate().filter(|it| !it.1.under_way) {
             let batches = std::slice::from_ref(&pending.batch);
             let Ok(answer) =
                 connection.send(&produce::request(&self.around, topic_id, Acks::All, batches)?)
@@ -241,7 +241,7 @@ impl Producer {
                 break;
             };
             pending.under_way = true;
-            pending.is_misdirected = leader_epoch < lane.leader_epoch;
+            pending.was_next = place == 0 && leader_epoch == lane.leader_epoch;
             let first = pending.batch.sequence.map_or(0, |(_, _, first)| first);
             let sent = (address.clone(), topic_id, partition, first);
             self.under_way.push(Box::pin(async move { (sent, answer.await) }));
@@ -272,9 +272,8 @@ impl Producer {
                 pending.doubtful |= error.is_none_or(|error| !produce::is_refusal(error));
                 let may_be_forgotten = pending.doubtful && self.around.plan.visits_kafka;
                 lane.again_at = Some(now + RETRY_PAUSE);
-                // Later batches are refused while an earlier one is missing; the first must be the
-                // next.
-                let is_lost = place == 0 && !pending.is_misdirected && error.is_some_and(is_lost);
+                // Other refused batches are sent again, each as the next one in its turn.
+                let is_lost = pending.was_next && error.is_some_and(is_lost);
                 self.lost |= is_lost;
                 self.is_forgotten |= is_lost && may_be_forgotten;
                 self.tired |= error.is_none() && self.random.below(GIVES_UP) == 0;
