@@ -226,7 +226,7 @@ impl Cleaner {
                 None
             }
             Err(PassError::Clean(CleanError::Interrupted(reason))) => {
-                tracing::debug!(%log, reason, "the compaction begins again later");
+                tracing::info!(%log, reason, "the compaction has stopped; segments that it replaced stay compacted");
                 Some(config.backoff)
             }
             Err(PassError::SwitchedOff | PassError::Job(OffloadError::Stopped)) => {

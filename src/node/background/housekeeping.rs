@@ -38,6 +38,9 @@ async fn pause(live: &LiveConfig, length: impl Fn(&BrokerConfig) -> Duration) {
 }
 
 async fn apply_retention(replicas: &Replicas, clock: &dyn Clock) {
+    if !replicas.is_live() {
+        tracing::info!("retention and compaction wait until the broker has a controller again");
+    }
     for partition in replicas.online() {
         let name = partition.topic_partition();
         // While the time is unknown nothing is old, but the limits of size hold.
