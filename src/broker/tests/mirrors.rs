@@ -264,6 +264,13 @@ async fn promotion_of_all_topics_names_a_missing_one_although_the_others_are_pro
     })
     .await;
     assert!(missing.iter().any(|it| it.is_lasting && it.sentence.contains("a2")), "{missing:?}");
+    let forced = here.promote(&Promotion { is_forced: true, ..Default::default() }).await;
+    assert!(forced.missing.iter().any(|it| it.sentence.contains("a2")), "{forced:?}");
+    until("the status to name it", async || {
+        let status = here.client.mirror_status().await.unwrap();
+        status.sources[0].problems.iter().any(|it| it.contains("a2")).then_some(())
+    })
+    .await;
     source.node.stop().await;
     here.node.stop().await;
 }

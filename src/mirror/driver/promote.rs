@@ -8,7 +8,7 @@ use crate::driver::groups::Groups;
 use crate::driver::parts::{DECISION_WAIT, MirrorDriver, invalid};
 use crate::driver::readiness::{Lacks, SourceState};
 use crate::driver::source_view::{SourceView, topics_from};
-use crate::driver::topics::Matching;
+use crate::driver::topics::{Matching, takes_more_topics};
 use crate::driver::words::{list, sentence};
 use ottla_client::mirrors::{GroupState, MirrorStatus, Missing, PromotionProgress, SourceStatus};
 use ottla_controller::machine::{AlterMirrors, ControllerRefusal};
@@ -63,9 +63,9 @@ impl MirrorDriver {
         }
         let is_read_only = chosen.iter().any(|topic| image.mirrors.is_read_only(*topic));
         let is_sealing = candidates.is_empty() && is_read_only;
-        if request.topics.is_empty() && !request.is_forced && !is_sealing {
+        if request.topics.is_empty() && !is_sealing {
             for mirror in chosen_sources(&image, request.source.as_deref()).map_err(invalid)? {
-                self.judge_promoted(&image, mirror, &mut verdict).await;
+                self.judge_promoted(&image, mirror, request.is_forced, &mut verdict).await;
             }
         }
         let mut progress = PromotionProgress::Sealing;
@@ -199,22 +199,24 @@ impl MirrorDriver {
     }
 
     /// A source whose topics here were all promoted by name may have others that the mirror is still to take.
-    async fn judge_promoted(&self, image: &Image, mirror: &Mirror, verdict: &mut Verdict) {
+    async fn judge_promoted(
+        &self,
+        image: &Image,
+        mirror: &Mirror,
+        is_forced: bool,
+        verdict: &mut Verdict,
+    ) {
         let topics = topics_from(image, &mirror.cluster_id);
-        if mirror.topics.included.is_subset(&mirror.topics.excluded)
+        if !takes_more_topics(mirror)
             || topics.iter().any(|(topic, _)| image.mirrors.is_read_only(topic.id))
         {
             return;
         }
-        let listing =
-            async { self.view_of(&mirror.connection).await?.list(&mirror.cluster_id).await };
-        match listing.await {
-            Ok(listing) => {
-                judge_other_topics(&Matching::of(image, mirror, &listing), false, verdict)
-            }
+        match self.look_at_source(&Candidates { mirror, topics: Vec::new() }, is_forced).await {
+            Ok((_, state)) => judge_other_topics(&Matching::of(image, mirror, &state.listing), is_forced, verdict),
             // It may be shut down, which must not hold up other sources.
             Err(reason) => verdict.warnings.push(format!(
-                "source {} may have topics that are not here: {reason}",
+                "source {} may have topics that are not here: {reason}; if it is gone for good, run 'ottla mirror stop'",
                 mirror.cluster_id
             )),
         }

@@ -9,7 +9,7 @@ use futures::future::join_all;
 use crate::driver::parts::{MirrorDriver, driver_of};
 use crate::driver::sealing::{Followed, seals};
 use crate::driver::source_view::SourceView;
-use crate::driver::topics::has_grown;
+use crate::driver::topics::{has_grown, takes_more_topics};
 use crate::driver::{differences, left_behind};
 use ottla_metadata::{Image, Mirror, SourceConnection};
 use ottla_node::gate::Gate;
@@ -122,7 +122,8 @@ impl MirrorDriver {
                 Some(_) => PAUSES.0,
             };
             // Once everything is promoted, people switch the source off.
-            let is_needed = is_needed(&self.metadata.image(), &source.cluster_id);
+            let is_needed = is_needed(&self.metadata.image(), &source.cluster_id)
+                || (failure.is_none() && takes_more_topics(&mirror));
             let problems = failure.into_iter().chain(look.problems.clone()).filter(|_| is_needed);
             self.report(&source.cluster_id, problems.collect());
             tokio::time::sleep(pause).await;

@@ -28,6 +28,11 @@ pub(super) struct TopicFindings {
     pub left: SettingsLeft,
 }
 
+/// False once every topic that the mirror's patterns can match is promoted or left out.
+pub(super) fn takes_more_topics(mirror: &Mirror) -> bool {
+    !mirror.topics.included.is_subset(&mirror.topics.excluded)
+}
+
 impl Matching {
     pub fn of(image: &Image, mirror: &Mirror, listing: &Listing) -> Self {
         let mut matching = Self::default();
