@@ -26,7 +26,7 @@ impl Replicas {
     ) -> Result<Option<Connection>, ClientError> {
         let Some(address) = self.peers.address_of(broker) else { return Ok(None) };
         let client = ClientOptions {
-            client_id: format!("broker-{}-log-starts", self.peers.node()),
+            client_id: format!("broker-{}-without-room", self.peers.node()),
             connect_timeout: PATIENCE,
             request_timeout: PATIENCE,
             ..ClientOptions::default()
