@@ -74,8 +74,8 @@ impl Partition {
     /// Drops the segments that retention no longer keeps, and returns their number. Each replica
     /// does so for itself. Followers also hear of it, as of every move of their leader's log start.
     pub async fn apply_retention(&self, now: TimestampMs) -> Result<usize, StorageError> {
-        // Without a session the broker may have missed a longer retention. A full disk may be why it has none.
-        if self.check_live().is_err() && !self.lacks_room() {
+        // Without a session the broker may have missed a longer retention. A full disk keeps its session.
+        if self.check_live().is_err() {
             return Ok(0);
         }
         let removed = self.log().delete_old_segments(now).await?;

@@ -298,7 +298,7 @@ impl Partition {
         }
         if self.flushes_before_ack() && self.log().flushed_offset() < produced.next_offset {
             // A follower may cut the records off, and then no sync ever reaches them.
-            return self.role.read().leading().err().map(Err);
+            return self.leading_epoch().err().map(Err);
         }
         if produced.acks != -1 {
             return Some(Ok(()));

@@ -203,10 +203,6 @@ async fn retention_on_leader_advances_log_start_of_followers() {
         ..(*log.config()).clone()
     });
     let now = ottla_types::Clock::wall(&ottla_types::clock::SystemClock::new());
-    cluster.set_live(1, false);
-    let cut_off = cluster.orders_on(1).apply_retention(now).await.unwrap();
-    assert_eq!(cut_off, 0, "the settings may have changed");
-    cluster.set_live(1, true);
     assert!(cluster.orders_on(1).apply_retention(now).await.unwrap() > 0);
     let start = log.log_start_offset().0;
     assert!(start > 0);

@@ -6,7 +6,8 @@ use std::time::Duration;
 use super::cluster::{Cluster, eventually, orders};
 use crate::{FetchPartition, FetchSpec, Isolation};
 use ottla_storage::Disk;
-use ottla_types::{ErrorCode, LeaderEpoch, Offset, TopicId};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicId};
 
 /// Fills the node's disk, or makes room on it.
 fn set_full(cluster: &Cluster, node: i32, is_full: bool) {
@@ -129,4 +130,21 @@ async fn leader_with_full_disk_serves_fetches() {
     cluster.publish();
     cluster.until_leading(2).await;
     cluster.produce(2, 5, -1).await.expect("another leads now");
+}
+
+#[tokio::test]
+async fn retention_waits_for_a_session_even_on_a_full_disk() {
+    let cluster = Cluster::with_orders(2).await;
+    cluster.produce(1, 5, -1).await.unwrap();
+    let (log, partition) = (cluster.log_on(1), cluster.orders_on(1));
+    log.set_config(TopicConfig { retention_bytes: Some(0), ..(*log.config()).clone() });
+    cluster.set_live(1, false);
+    for is_full in [false, true] {
+        set_full(&cluster, 1, is_full);
+        partition.apply_retention(TimestampMs(0)).await.unwrap();
+        assert_eq!(log.log_start_offset(), Offset(0), "the settings may have changed");
+    }
+    cluster.set_live(1, true);
+    partition.apply_retention(TimestampMs(0)).await.unwrap();
+    assert_eq!(log.log_start_offset(), Offset(5));
 }
