@@ -10,8 +10,8 @@
 # the test in the end as unsteady: mend such a test before anything else.
 #
 #   ./scripts/test.sh changed    the crates that a change touches (scripts/changed.sh)
-#   ./scripts/test.sh            what CI runs: format lint scripts unit console kafka java packages cluster clients tiering
-#                                schemas deny containers compose
+#   ./scripts/test.sh            what CI runs: format lint scripts unit exports console kafka java packages cluster clients
+#                                tiering schemas deny containers compose
 #   ./scripts/test.sh long       what takes hours: seeds planted takeover mirror docs kubernetes installs modules kafka_suite
 #   ./scripts/test.sh NAME...    only these parts
 set -uo pipefail
@@ -21,7 +21,7 @@ cd "$(dirname "$0")/.."
 export CARGO_TERM_COLOR=${CARGO_TERM_COLOR:-never}
 # The quick parts run first, then two lanes beside each other, which take about equally long on two cores.
 quick=(format lint scripts)
-left_lane=(unit console kafka java packages)
+left_lane=(unit exports console kafka java packages)
 right_lane=(cluster clients tiering schemas deny containers compose)
 long=(seeds planted takeover mirror docs kubernetes installs modules kafka_suite)
 known=("${quick[@]}" "${left_lane[@]}" "${right_lane[@]}" "${long[@]}")
@@ -55,6 +55,12 @@ steady() {
 unit() {
   # Many tests wait more than they work.
   steady cargo test --locked --lib --test protocol --test sim --test tidy --quiet -- --test-threads=8
+}
+
+# What `ottla::` exported in the last release.
+exports() {
+  command -v python3 >/dev/null || { skip 'exports: no python3 on this machine'; return; }
+  ./tests/upgrade/exports.py
 }
 
 # Real broker processes, with the checks of a debug build. Clusters under load run one at a time; those that wait more

@@ -15,6 +15,9 @@ use ottla_takeover::own_root;
 /// The reason why a node cannot be recovered.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
+    /// Not returned, but released: a broker can be opened too, and [`Survivor::recover`] refuses it.
+    #[error("{}", RecoveryError::NoController)]
+    NoController,
     /// The metadata directory cannot be opened; a running node holds it locked.
     #[error(transparent)]
     Directory(#[from] StartError),

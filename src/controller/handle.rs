@@ -283,7 +283,7 @@ impl Controller {
     ) -> Result<BrokerHeartbeatResponse, ErrorCode> {
         let sent = self.clock.monotonic();
         let response = match self.route(0).ok_or(ErrorCode::NotController)? {
-            Route::Here => self.leadership.heartbeat(&request).await,
+            Route::Here => self.leadership.heartbeat_under_lease(&request).await,
             Route::There(_) if self.contacts.leaderless() > self.leadership.session() => {
                 Err(ErrorCode::NotController)
             }

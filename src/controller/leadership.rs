@@ -210,13 +210,13 @@ impl ControllerLeadership {
 
     /// Answers a broker's heartbeat. The broker then serves for a session, and a successor waits only for a session
     /// from its own election. So there must have been none when the heartbeat came.
-    pub async fn heartbeat(
+    pub async fn heartbeat_under_lease(
         self: &Arc<Self>,
         request: &BrokerHeartbeatRequest,
     ) -> Result<BrokerHeartbeatResponse, ErrorCode> {
         let came = self.clock.monotonic();
         let term = self.active_term().ok_or(ErrorCode::NotController)?;
-        let response = self.take_heartbeat(request)?;
+        let response = self.heartbeat(request)?;
         self.lease
             .was_certain_at(term, came)
             .await
@@ -224,10 +224,13 @@ impl ControllerLeadership {
             .ok_or(ErrorCode::NotController)
     }
 
-    fn take_heartbeat(
+    /// Takes a broker's heartbeat. A deposed controller may still do so, so brokers get the answer of
+    /// [`Self::heartbeat_under_lease`].
+    pub fn heartbeat(
         self: &Arc<Self>,
         request: &BrokerHeartbeatRequest,
     ) -> Result<BrokerHeartbeatResponse, ErrorCode> {
+        self.active_term().ok_or(ErrorCode::NotController)?;
         let image = self.metadata.image();
         let broker = image
             .broker(request.node_id)

@@ -243,7 +243,7 @@ impl Controller {
                 PeerResponse::ChangeQuorum(changed)
             }
             PeerRequest::Heartbeat(request) => {
-                PeerResponse::Heartbeat(self.leadership.heartbeat(&request).await)
+                PeerResponse::Heartbeat(self.leadership.heartbeat_under_lease(&request).await)
             }
             PeerRequest::AgreeOnTime { node_id, wall } => {
                 PeerResponse::AgreedTime(self.agree_on_time(node_id, wall))
