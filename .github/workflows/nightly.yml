@@ -22,4 +22,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       # Only root may install system packages, and boot a system.
-      - run: sudo --preserve-env=HOME env "PATH=$PATH" ./.ci/run ${{ matrix.part }}
+      - run: sudo --preserve-env=HOME env "PATH=$PATH" ./.ci/run ${{ matrix.part }} | tee "$RUNNER_TEMP/part.log"
+        shell: bash # With pipefail.
+      - name: The part was not skipped
+        run: grep --quiet --line-regexp '1 passed, 0 failed, 0 skipped' "$RUNNER_TEMP/part.log"
