@@ -1,7 +1,7 @@
 //! How soon after `kill -9` of a partition's leader the next record is acknowledged, and whether
 //! anything acknowledged is lost, doubled or out of order after many such kills.
 //!
-//!     cargo bench --bench failover [-- KILLS] [defaults]
+//!     ./scripts/bench.sh failover [KILLS] [defaults]
 //!
 //! Three brokers on this machine, one topic of three partitions with three replicas and
 //! `min.insync.replicas=2`, and one idempotent acks=all producer (librdkafka) at 2,000 records a

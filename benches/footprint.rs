@@ -1,7 +1,7 @@
 //! How small and how quick to start: `ottla dev` from its start to `ready`, an idle broker's resident
 //! memory, and the binary's size.
 //!
-//!     cargo bench --bench footprint [-- ROUNDS]
+//!     ./scripts/bench.sh footprint [ROUNDS]
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, dead_code)]
 
 #[path = "../tests/cluster/harness.rs"]

@@ -1,6 +1,6 @@
 //! Groups: rolling restarts, commits, dying coordinators, and many idle groups.
 //!
-//!     cargo bench --bench groups [-- rolling|commits|failover|idle ...] [restarts=N] [kills=N]
+//!     ./scripts/bench.sh groups [rolling|commits|failover|idle ...] [restarts=N] [kills=N]
 //!
 //! - `rolling`: 50 consumers (librdkafka, heartbeats each 500 ms) on 500 partitions are restarted one
 //!   after another; for each step the time to a stable, even assignment, and how many partitions have

@@ -1,7 +1,7 @@
 //! What hostile peers cost everybody else: how long an ordinary client's requests take beside them, of
 //! what they take without them, and what the broker's memory rises by.
 //!
-//!     cargo bench --bench hostile [-- ROUNDS]
+//!     ./scripts/bench.sh hostile [ROUNDS]
 //!
 //! One broker on this machine; the ordinary client produces 1 KiB with acks=1 and fetches it, one
 //! request after the other. Each round measures it alone and beside one kind of peer, in turn; of the

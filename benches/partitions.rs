@@ -2,7 +2,7 @@
 //! they hold of memory and files, how soon all of them are described, how busy a broker is that has
 //! nothing to do, and how soon it is back after a clean stop and after `kill -9`.
 //!
-//!     cargo bench --bench partitions [-- one|hundred|followers ...] [partitions=N] [brokers=N]
+//!     ./scripts/bench.sh partitions [one|hundred|followers ...] [partitions=N] [brokers=N]
 //!
 //! - `one`: one topic of 10,000 partitions on one broker
 //! - `hundred`: a hundred topics of a hundred partitions each on one broker, in one request

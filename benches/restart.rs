@@ -1,7 +1,7 @@
 //! The longest time for which a producer waits while every node is restarted in turn, and whether
 //! anything acknowledged is lost, doubled or out of order then.
 //!
-//!     cargo bench --bench restart [-- ROUNDS]
+//!     ./scripts/bench.sh restart [ROUNDS]
 //!
 //! Three nodes on this machine, each a broker and a controller, one topic of three partitions with
 //! three replicas and `min.insync.replicas=2`, and one acks=all producer (librdkafka with its own

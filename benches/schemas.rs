@@ -1,6 +1,6 @@
 //! How fast the schema registry is loaded and asked.
 //!
-//!     cargo bench --bench schemas [-- SCHEMAS]
+//!     ./scripts/bench.sh schemas [SCHEMAS]
 //!
 //! First SCHEMAS (100,000) schemas with a few fields each are folded from their stored records, as a
 //! node does at its start. Then one node answers lookups of an id over HTTP, on eight connections, each

@@ -1,7 +1,7 @@
 //! How much goes through, and what it costs the brokers: 1 KiB records in 64 KiB batches by
 //! librdkafka over loopback, beside what the same machine's loopback and files do at that moment.
 //!
-//!     cargo bench --bench throughput [-- ROUNDS]
+//!     ./scripts/bench.sh throughput [ROUNDS]
 //!
 //! Each round takes every measurement once, so that a slow moment of the machine falls on all.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, dead_code)]

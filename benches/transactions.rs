@@ -1,7 +1,7 @@
 //! How soon after `kill -9` of a transaction's coordinator, or of a leader of its partitions, the next
 //! transaction is committed, and whether every transaction was seen whole or not at all.
 //!
-//!     cargo bench --bench transactions [-- KILLS]
+//!     ./scripts/bench.sh transactions [KILLS]
 //!
 //! Three brokers on this machine, and one producer (librdkafka) that writes a record to each of ten
 //! partitions with three replicas, and commits. KILLS (20) are of the coordinator, and as many of a

@@ -29,7 +29,7 @@ about() {
 
 if [[ ${1:---help} == --help ]]; then
   for file in "${files[@]}"; do
-    printf '%-18s %s\n' "$(name_of "$file")" "$(about "$file" | tr '\n' ' ' | sed -E 's/\. .*//; s/: .cargo bench.*//; s/^(.{90}[^ ]*) .*/\1 .../')"
+    printf '%-18s %s\n' "$(name_of "$file")" "$(about "$file" | tr '\n' ' ' | sed -E 's/\. .*//; s/: ...scripts.bench.*//; s/^(.{90}[^ ]*) .*/\1 .../')"
   done | sort
   exit
 fi

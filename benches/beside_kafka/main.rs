@@ -1,6 +1,6 @@
 //! Ottla beside Kafka 4.4, and beside what the machine itself can do at the same moment.
 //!
-//!     cargo bench --bench beside_kafka [-- [OPTIONS] [PART...]]
+//!     ./scripts/bench.sh beside_kafka [OPTIONS] [PART...]
 //!
 //! The parts are `one`, `three` and `disk`: one broker and three with their logs in memory (`/dev/shm`),
 //! and three with their logs in `target`. The clusters run in turn, each from the same properties, and

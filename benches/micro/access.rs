@@ -1,6 +1,6 @@
 //! What it takes to ask whether a client may do something.
 //!
-//!     cargo bench --bench access
+//!     ./scripts/bench.sh access
 //!
 //! There are 10,000 rules: 100 users, each with 99 topics by their names and one by its beginning. A round asks
 //! for each of 10,000 topics, in turn for one that the user may write to and one that nobody may. That is measured

@@ -1,4 +1,4 @@
-//! Compacting a log on one core: `cargo bench --bench compaction [-- speed|keys ...] [mb=N] [keys=N]`.
+//! Compacting a log on one core: `./scripts/bench.sh compaction [speed|keys ...] [mb=N] [keys=N]`.
 //!
 //! - `speed`: uncompressed records of 1 KiB, 16 to a batch, each key ten times; MB/s of the log that
 //!   was there before, from the first byte looked at to the last segment replaced, synced, beside

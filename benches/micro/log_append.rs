@@ -1,6 +1,6 @@
 //! Appending batches of 1 KiB to 1 MiB to one log and to a hundred, beside a bare loop that does
 //! CRC-32C and one write per batch, in interleaved rounds of one run:
-//! `cargo bench --bench log_append`. Prints MB/s of both and their ratio; the goal is at least
+//! `./scripts/bench.sh log_append`. Prints MB/s of both and their ratio; the goal is at least
 //! 0.95. Then producers, as threads and as tasks, that append 1 KiB batches to one place; the goal is
 //! three times as many as with a lock around one write each. What gathering could gain at most on
 //! this machine is measured beside it, by loops that check and publish nothing.

@@ -1,6 +1,6 @@
 //! What `flush.messages=1` costs: 64 producers, each with a connection of its own and one request
 //! under way, write batches to one partition of one broker with acks=all, with it and without it,
-//! in interleaved rounds of one run: `cargo bench --bench log_flush`. Prints requests per second
+//! in interleaved rounds of one run: `./scripts/bench.sh log_flush`. Prints requests per second
 //! of both and their ratio; the goal is at least 0.5. Producers and broker share the machine.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 

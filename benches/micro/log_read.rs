@@ -1,5 +1,5 @@
 //! Reading a log from its start to its end, freshly written, cached and cold, beside reading the same bytes from a
-//! plain file, in interleaved rounds of one run: `cargo bench --bench log_read`. Prints MB/s of both
+//! plain file, in interleaved rounds of one run: `./scripts/bench.sh log_read`. Prints MB/s of both
 //! and their ratio; the goal is at least 0.9 for fresh records, and cold the disk's speed.
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 

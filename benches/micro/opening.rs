@@ -1,6 +1,6 @@
 //! How soon a data directory of many partitions is open after `kill -9`, and after a clean stop.
 //!
-//!     cargo bench --bench opening [-- partitions=N] [gigabytes=N] [rounds=N] [threads=N] [cold] [dir=PATH]
+//!     ./scripts/bench.sh opening [partitions=N] [gigabytes=N] [rounds=N] [threads=N] [cold] [dir=PATH]
 //!
 //! A process of its own writes 10 GB of real batches into 1,000 partitions, checkpoints them, then
 //! writes some more, and is killed while it does nothing. The directory is opened again and again,

@@ -1,5 +1,5 @@
 //! Looking through a cached log for a text that is rare, and for one that is nowhere, in one thread:
-//! `cargo bench --bench search`. Prints MB/s of uncompressed records; the goal is at least 300.
+//! `./scripts/bench.sh search`. Prints MB/s of uncompressed records; the goal is at least 300.
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 #[global_allocator]

@@ -1,7 +1,7 @@
 //! What other clients, and partitions that nobody uses, cost one producer. The yardstick writes 1,000 records a second with
 //! acks=all to three brokers. It is measured alone, and right after that beside one neighbour.
 //!
-//!     cargo bench --bench neighbours [-- [--apart] CASE ...]
+//!     ./scripts/bench.sh neighbours [--apart] [CASE ...]
 //!
 //! `CASES` lists the cases; `sizing` tells what each connection, partition, group, producer and consumer costs. `OTTLA`
 //! names another binary to measure. The neighbours' clients run at the lowest priority: they would be on other machines.
