@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 """What `ottla::` exported in the last release is still there. rustc resolves each path. Signatures, fields and variants are
-compared as text, by the name of their type: most types have moved to other files since.
+compared as text, by the name of their type: most types have moved to other files since. So a type of the same name can hide a change.
+
+It does not see trait implementations, bounds, constants' types, new required methods, inline modules, the members that a macro
+declares, or what only the feature `testing` exports. tests/tidy/released.rs holds the fields of messages.
 
     tests/upgrade/exports.py
 """
@@ -16,7 +19,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 ITEM = re.compile(
-    r"^(?:impl(?:<[^{]*?>)? (?P<impl>\w+)(?:<[^{]*>)?\s*(?:where[^{]*)?|pub (?P<kind>struct|enum|trait) (?P<type>\w+)[^{;]*)"
+    r"^(?:impl(?:<[^{]*?>)? (?:dyn )?(?P<impl>\w+)(?:<[^{]*>)?\s*(?:where[^{]*)?|pub (?P<kind>struct|enum|trait) (?P<type>\w+)[^{;]*)"
     r"\{\n(?P<body>.*?)^\}",
     re.MULTILINE | re.DOTALL,
 )
@@ -36,12 +39,12 @@ def code_of(file: Path) -> str:
 
 
 def plain(member: str) -> str:
-    """Leaves out what no caller sees: paths, layout, `const`, and whether a future is boxed."""
-    member = re.sub(r"\b[a-z_0-9]+::|\bconst |\bpub ", "", member)
+    """Leaves out what no caller sees: paths, layout, and whether a public function's future is boxed."""
+    member = re.sub(r"\b[a-z_0-9]+::", "", member)
     if "fn " in member:
         member = re.sub(r"\b(?:mut )?\w+: ", "", member)
     member = re.sub(r"(?<=[(<]) |,? ?(?=[)>]|$)", "", " ".join(member.split()))
-    return re.sub(r"^(fn .*) -> BoxFuture<'static, (.*)>$", r"async \1 -> \2", member)
+    return re.sub(r"^pub (fn .*) -> BoxFuture<'static, (.*)>$", r"pub async \1 -> \2", member)
 
 
 def members(file: Path) -> Iterator[tuple[str, str]]:
@@ -63,9 +66,9 @@ def exports(file: Path, path: str) -> Iterator[tuple[str, list[Path]]]:
         own = folder / f"{name}.rs"
         yield from exports(own if own.exists() else folder / name / "mod.rs", f"{path}::{name}")
     # What is indented is declared in a macro.
-    declaration = r"^(?:pub (?:\w+ )*?(?:fn|trait|type|const|static)|(?:    )?pub (?:struct|enum)) (?!fn )(\w+)"
+    declaration = r"^(?:pub (?:\w+ )*?(?:fn|trait|type|const|static)|(?:    )?pub (?:struct|enum|request|message)) (?!fn )(\w+)"
     for name in re.findall(declaration, code, re.MULTILINE):
-        yield f"{path}::{name}", [file]
+        yield f"{path}::{name}", [file, *folder.rglob("*.rs")]
     for used in re.findall(r"^pub use ([^;]*);", code, re.MULTILINE):
         for name in re.findall(r"\b(?!self\b)(\w+)\s*(?:,|\}|$)", used):
             yield f"{path}::{name}", [file, *folder.rglob("*.rs")]
@@ -98,7 +101,9 @@ def main() -> int:
     promised = {
         (name, member) for path, files in paths.items() for file in files for name, member in members_of[file] if path.endswith(f"::{name}")
     }
-    gone = promised - {member for file in (ROOT / "src").rglob("*.rs") for member in members(file)}
+    shipped = (file for file in (ROOT / "src").rglob("*.rs") if "tests" not in str(file.relative_to(ROOT)))
+    today = {member for file in shipped for member in members(file)}
+    gone = promised - today - {(name, member.replace("const fn", "fn")) for name, member in today}
     for name, member in sorted(gone):
         print(f"{name} was released with `{member}`: keep that, and give what is new another name")
     print(f"{len(paths)} released paths; {len(gone)} of {len(promised)} functions, fields and variants have changed")
