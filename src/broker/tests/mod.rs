@@ -16,6 +16,7 @@
 //! - `requests`: one request of each API; `rights`: what each demands of a client; `versions`: the responses to
 //!   them in every version; `successes`: the requests that succeed only after others; `share_requests`,
 //!   `share_successes`: both for share groups; `streams_requests`: both for streams groups
+//! - `schemas`: when the registry acknowledges a change
 //! - `searching`: a search finds the same, wherever it is interrupted
 //! - `share_fetches`: share sessions, long polls and dead letters
 //! - `share_sleepers`: delays, back-off and the order of keys; `sleeper_queue`: their node and its members
@@ -45,6 +46,7 @@ mod remote_start;
 pub(crate) mod requests;
 mod responses;
 mod rights;
+mod schemas;
 mod scrubbing;
 mod searching;
 mod share_fetches;

@@ -11,7 +11,7 @@ use super::{Shard, ShardMachine, State};
 use crate::takeovers::Load;
 use ottla_metadata::Image;
 use ottla_replication::Movements;
-use ottla_types::{ErrorCode, ExponentialBackoff, Monotonic, Offset, watch};
+use ottla_types::{ErrorCode, ExponentialBackoff, Monotonic, watch};
 
 /// The pause before the shard repeats a command of its own that the log refused.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -101,7 +101,7 @@ impl<M: ShardMachine> Shard<M> {
         let replay = Replay::of(&log, machine);
         let buffer_bytes = self.options.load_buffer_bytes;
         let replay = replay.run(&log, &*self.seams.offload, buffer_bytes).await?;
-        if self.until_committed(replay.end, movements).await.is_err() {
+        if movements.until_committed(self.leader_epoch, replay.end).await.is_err() {
             return Ok(None);
         }
         let mut active = Active::new(
@@ -120,25 +120,6 @@ impl<M: ShardMachine> Shard<M> {
         let image = Arc::clone(&images.borrow_and_update());
         let learned = self.until_taken(|| active.learn(now(), &image)).await;
         Ok(learned.ok().map(|()| (active, replay.record_count)))
-    }
-
-    async fn until_committed(
-        &self,
-        end: Offset,
-        movements: &Movements,
-    ) -> Result<(), LeadershipLost> {
-        loop {
-            // A sync is no movement, so it comes before the look.
-            if self.partition.flushes_before_ack() {
-                // If it fails, the partition goes offline, which ends the leadership.
-                self.partition.sync().await.unwrap_or_default();
-            }
-            let committed = self.partition.committed_in_epoch(self.leader_epoch);
-            if committed.map_err(|_| LeadershipLost)? >= end {
-                return Ok(());
-            }
-            movements.next().await;
-        }
     }
 
     /// Calls `decide` again and again until the log accepts its records.

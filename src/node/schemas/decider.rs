@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::Mutex;
+use tokio::time::timeout;
 
 use super::{PATIENCE, Schemas};
 use ottla_metadata::topic_name::SCHEMAS;
@@ -71,7 +72,13 @@ impl Decider {
             })?;
             let decided = match decided {
                 Ok(decided) if !decided.records.is_empty() => decided,
-                decided => return Ok((decided.map(|decided| decided.response), end)),
+                decided => {
+                    // This may be a retry, and with `flush.messages=1` the view has records before their sync.
+                    let movements = partition.movements();
+                    let synced = timeout(PATIENCE, movements.until_committed(leader_epoch, end));
+                    synced.await.unwrap_or(Err(ErrorCode::RequestTimedOut))?;
+                    return Ok((decided.map(|decided| decided.response), end));
+                }
             };
             if partition.is_read_only() {
                 return Ok((Err(RegistryError::new(NOT_PERMITTED, MIRRORED)), end));

@@ -574,6 +574,13 @@ impl LeaderState {
         self.high_watermark
     }
 
+    /// The high watermark, as far as all in-sync followers have reported it in this leader epoch.
+    pub(crate) fn reported_high_watermark(&self) -> Offset {
+        let members = self.followers.iter().filter(|(node, _)| self.isr.maximal_contains(**node));
+        let ends = members.map(|(_, progress)| progress.log_end().max(Offset::ZERO));
+        ends.fold(self.high_watermark, Offset::min)
+    }
+
     /// The ISR with its pending change.
     pub fn isr(&self) -> &IsrState {
         &self.isr

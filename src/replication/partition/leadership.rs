@@ -16,7 +16,7 @@ impl Partition {
     }
 
     /// The offset up to which appends of the epoch `leader_epoch` may be acknowledged: the high
-    /// watermark, or the synced offset if that is lower and `flush.messages` is 1.
+    /// watermark, or what the whole ISR has synced if that is less and `flush.messages` is 1.
     ///
     /// # Errors
     /// NOT_LEADER_OR_FOLLOWER once the leader epoch is over, KAFKA_STORAGE_ERROR if the log has
@@ -27,10 +27,10 @@ impl Partition {
         if standing.leader_epoch != leader_epoch {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
-        let high_watermark = state.lock().high_watermark();
+        let replicated = self.replicated_end(&state.lock());
         match self.flushes_before_ack() {
-            true => Ok(high_watermark.min(self.log().flushed_offset())),
-            false => Ok(high_watermark),
+            true => Ok(replicated.min(self.log().flushed_offset())),
+            false => Ok(replicated),
         }
     }
 
@@ -53,6 +53,25 @@ impl Movements {
     /// Returns once something has moved since the last call. The future may be dropped at any time.
     pub async fn next(&self) {
         self.waiter.moved().await;
+    }
+
+    /// Waits until [`Partition::committed_in_epoch`] has reached `end`, and fails as that does.
+    pub async fn until_committed(
+        &self,
+        leader_epoch: LeaderEpoch,
+        end: Offset,
+    ) -> Result<(), ErrorCode> {
+        loop {
+            // A sync is no movement, so it comes before the look.
+            if self.partition.flushes_before_ack() {
+                // If it fails, the partition goes offline, which ends the leadership.
+                self.partition.sync().await.unwrap_or_default();
+            }
+            if self.partition.committed_in_epoch(leader_epoch)? >= end {
+                return Ok(());
+            }
+            self.next().await;
+        }
     }
 }
 

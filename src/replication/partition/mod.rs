@@ -301,7 +301,16 @@ impl Partition {
         Ok(result)
     }
 
-    /// Returns the result of `run`, and the high watermark if it has risen.
+    /// The offset up to which the followers have what an acknowledgement needs (rule `acks`). An inherited high watermark does
+    /// not show that they have synced: the earlier leader has counted its own records before their sync.
+    fn replicated_end(&self, leader: &LeaderState) -> Offset {
+        match self.flushes_before_ack() {
+            true => leader.reported_high_watermark(),
+            false => leader.high_watermark(),
+        }
+    }
+
+    /// Returns the result of `run`, and the high watermark if it or [`Self::replicated_end`] has risen.
     fn run_leader<T>(
         &self,
         state: &Mutex<LeaderState>,
@@ -310,7 +319,7 @@ impl Partition {
         let brokers = self.node.brokers.load();
         let now = self.node.clock.monotonic();
         let mut leader = state.lock();
-        let before = leader.high_watermark();
+        let (before, replicated) = (leader.high_watermark(), self.replicated_end(&leader));
         let log_end = self.log().log_end_offset();
         let result =
             run(&mut leader, Circumstances { log_end, now, standings: &brokers.standings });
@@ -319,7 +328,7 @@ impl Partition {
         if rose {
             self.log().set_high_watermark(high_watermark);
         }
-        (result, rose.then_some(high_watermark))
+        (result, (rose || self.replicated_end(&leader) > replicated).then_some(high_watermark))
     }
 
     /// The counters of what passes through this replica.

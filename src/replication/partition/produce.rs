@@ -303,7 +303,11 @@ impl Partition {
         if produced.acks != -1 {
             return Some(Ok(()));
         }
-        match self.with_leader(|leader, _| leader.committed(produced.next_offset)) {
+        let committed = self.with_leader(|leader, _| {
+            let is_replicated = self.replicated_end(leader) >= produced.next_offset;
+            leader.committed(produced.next_offset).filter(|_| is_replicated)
+        });
+        match committed {
             Ok(committed) => {
                 if self.still_holds(produced) {
                     committed

@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::cluster::{Cluster, batch, eventually, orders, settings};
+use super::cluster::{Cluster, batch, eventually, idempotent, orders, settings};
 use crate::throttle::ThrottledReplicas;
 use ottla_log::{AppendOrigin, LogOwner};
 use ottla_storage::Disk;
@@ -227,6 +227,30 @@ async fn with_flush_messages_1_nothing_unsynced_is_acknowledged() {
     for node in [2, 3] {
         assert_eq!(cluster.log_on(node).flushed_offset(), end, "node {node}");
     }
+}
+
+#[tokio::test]
+async fn rule_acks_new_leader_acknowledges_a_retry_only_once_the_old_one_reports_its_sync() {
+    let settings = TopicConfig { flush_before_ack: true, ..settings(1) };
+    let mut cluster = Cluster::start(2, settings).await;
+    cluster.create("orders", &[1, 2]);
+    cluster.until_leading(1).await;
+    let end = cluster.orders_on(1).produce(idempotent(7, 0, 3), -1).unwrap().next_offset;
+    eventually("the high watermark at node 2", || cluster.log_on(2).high_watermark() == end).await;
+    cluster.change(Some(2), &[1, 2]);
+    cluster.publish_to(2);
+    cluster.until_leading(2).await;
+
+    let partition = cluster.orders_on(2);
+    let retry = partition.produce(idempotent(7, 0, 3), -1).unwrap();
+    assert!(retry.duplicate);
+    assert_eq!(partition.committed_in_epoch(retry.leader_epoch), Ok(Offset(0)));
+    let wait = vec![(partition, retry)];
+    let mut waiting = pin!(cluster.node(2).replicas.wait_committed(wait, Duration::from_secs(10)));
+    assert!(futures::poll!(&mut waiting).is_pending(), "node 1 has not fetched yet");
+    cluster.publish();
+    assert_eq!(waiting.await, [Ok(())]);
+    assert_eq!(cluster.log_on(1).flushed_offset(), end);
 }
 
 #[tokio::test]

@@ -57,15 +57,15 @@ pub const BUGS: &[Bug] = &[
         edits: &[
             (
                 "src/coordinator/shard/run.rs",
-                "        if self.until_committed(replay.end, movements).await.is_err() {",
-                "        if !PLANTED && self.until_committed(replay.end, movements).await.is_err() {",
+                "        if movements.until_committed(self.leader_epoch, replay.end).await.is_err() {",
+                "        if !PLANTED && movements.until_committed(self.leader_epoch, replay.end).await.is_err() {",
             ),
             // Otherwise the answers would wait for the same offset.
             (
                 "src/coordinator/shard/run.rs",
                 "            replay.end,
             Arc::clone(&self.partition),",
-                "            if PLANTED { Offset::ZERO } else { replay.end },
+                "            if PLANTED { ottla_types::Offset::ZERO } else { replay.end },
             Arc::clone(&self.partition),",
             ),
         ],
