@@ -61,6 +61,10 @@ fn summary(view: &View) -> Line<'static> {
             Span::raw(cluster),
         ]);
     }
+    if view.brokers.len() == 0 {
+        let waiting = Span::raw("  waiting for the cluster's metadata");
+        return Line::from_iter([Span::styled("ottla watch", HEADING), waiting]);
+    }
     let controller = view.controller.map_or("none".to_owned(), |node| node.to_string());
     let mut spans = vec![
         Span::styled("ottla watch", HEADING),
@@ -237,6 +241,12 @@ mod tests {
         });
         let lines = lines.collect();
         (lines, flashing)
+    }
+
+    #[test]
+    fn first_frame_claims_nothing_about_partitions() {
+        let (lines, _) = picture(&mut View::new(String::new()), at(0), (80, 24));
+        assert_eq!(lines[0], "ottla watch  waiting for the cluster's metadata");
     }
 
     #[test]

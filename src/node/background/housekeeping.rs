@@ -13,7 +13,12 @@ pub const LONGEST_PAUSE: Duration = Duration::from_secs(365 * 24 * 3600);
 /// Runs until the node stops. The first round begins after `log.initial.task.delay.ms`.
 pub async fn run(replicas: Arc<Replicas>, clock: Arc<dyn Clock>, live: LiveConfig) {
     pause(&live, |config| config.initial_task_delay).await;
+    let mut was_live = true;
     loop {
+        let is_live = replicas.is_live();
+        if std::mem::replace(&mut was_live, is_live) && !is_live {
+            tracing::info!("retention and compaction wait until the broker has a controller again");
+        }
         apply_retention(&replicas, &*clock).await;
         pause(&live, |config| config.retention_check_interval).await;
     }
@@ -38,9 +43,6 @@ async fn pause(live: &LiveConfig, length: impl Fn(&BrokerConfig) -> Duration) {
 }
 
 async fn apply_retention(replicas: &Replicas, clock: &dyn Clock) {
-    if !replicas.is_live() {
-        tracing::info!("retention and compaction wait until the broker has a controller again");
-    }
     for partition in replicas.online() {
         let name = partition.topic_partition();
         // While the time is unknown nothing is old, but the limits of size hold.
