@@ -158,8 +158,9 @@ impl HealthProbe {
         // Nor this: the other partitions are served.
         let image = self.controller.metadata().image();
         let missing = self.broker.as_ref().and_then(|it| it.missing_logs(&image, self.node_id));
+        let jump = self.controller.clock_jump().map(|jump| jump.to_string());
         let warnings =
-            clock.map(|offset| offset.to_string()).into_iter().chain(tiering).chain(missing);
+            [clock.map(|offset| offset.to_string()), jump, tiering, missing].into_iter().flatten();
         let reason = warnings
             .fold(reason, |reason, warning| format!("{}; {warning}", reason.trim_end_matches('.')));
         Health { node_id: self.node_id, roles, state, reason }

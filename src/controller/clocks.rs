@@ -6,6 +6,7 @@ use std::fmt;
 use std::sync::Weak;
 use std::time::Duration;
 
+use crate::clock_jumps::carried_on;
 use crate::handle::Controller;
 use crate::peer::message::{PeerRequest, PeerResponse};
 use ottla_types::{ErrorCode, Monotonic, NodeId, TimestampMs};
@@ -70,6 +71,21 @@ impl fmt::Display for ClockOffset {
     }
 }
 
+/// How far this node's clock has jumped while it ran.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ClockJump(AheadMs);
+
+impl fmt::Display for ClockJump {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "the clock has jumped {} the elapsed time. Retention ignores a jump for its first 24 hours, or until this \
+             node restarts. If the clock is wrong, correct it before then",
+            self.0
+        )
+    }
+}
+
 impl Controller {
     /// Returns the result of the last comparison; none before the first.
     pub fn clock_offset(&self) -> Option<ClockOffset> {
@@ -81,7 +97,7 @@ impl Controller {
     /// clock that is ahead would delete on all replicas. It is never later than this node's own clock, which
     /// stamps records too.
     pub fn retention_time(&self) -> TimestampMs {
-        let wall = self.clock.wall();
+        let (wall, _) = self.trusted_wall();
         if self.is_only_member() {
             return wall;
         }
@@ -89,6 +105,21 @@ impl Controller {
         let Some(learned) = *self.agreed_time.lock() else { return TimestampMs(0) };
         let agreed = carried_on(learned, self.clock.monotonic());
         if wall.0 >= agreed.0.saturating_add_unsigned(WRONG_MS) { agreed } else { wall }
+    }
+
+    /// Returns the jump of this node's clock that retention ignores for now.
+    pub fn clock_jump(&self) -> Option<ClockJump> {
+        self.trusted_wall().1
+    }
+
+    /// Returns this node's time without a doubted jump, and that jump.
+    fn trusted_wall(&self) -> (TimestampMs, Option<ClockJump>) {
+        // The clocks are read under the lock, so that the guard sees them in order.
+        let mut guard = self.jump_guard.lock();
+        let wall = self.clock.wall();
+        let trusted = guard.check(wall, self.clock.monotonic());
+        let jump = ClockJump(AheadMs(wall.0.saturating_sub(trusted.0)));
+        (trusted, (trusted < wall).then_some(jump))
     }
 
     /// The time from which an expiry counts. A clock that is behind would stamp things as old already. It is
@@ -130,13 +161,19 @@ impl Controller {
         Ok(reached_by_most(times).filter(|_| reported.len() > 1 || is_only_member))
     }
 
-    /// Compares the clocks for as long as the controller lives, and logs when they part or meet.
+    /// Compares the clocks for as long as the controller lives, and logs when they part, meet or jump.
     pub(super) async fn watch_clocks(this: Weak<Self>) {
-        let (mut pause, mut alone_since) = (PATIENCE, None);
+        let (mut pause, mut alone_since, mut had_jumped) = (PATIENCE, None, false);
         loop {
             tokio::time::sleep(pause).await;
             pause = PATIENCE;
             let Some(controller) = this.upgrade() else { return };
+            let jump = controller.clock_jump();
+            match (std::mem::replace(&mut had_jumped, jump.is_some()), jump) {
+                (false, Some(jump)) => tracing::warn!("{jump}"),
+                (true, None) => tracing::info!("retention goes by the clock again"),
+                (false, None) | (true, Some(_)) => {}
+            }
             let Some(offset) = controller.compare_clocks().await else { continue };
             let theirs = TimestampMs(controller.clock.wall().0.saturating_sub(offset.ahead.0));
             let theirs = (theirs, controller.clock.monotonic());
@@ -193,11 +230,6 @@ impl Controller {
         let ahead = AheadMs(ours.saturating_sub(theirs.0));
         (theirs.0 >= 0).then_some(ClockOffset { ahead, controller })
     }
-}
-
-/// Returns what a clock shows `now` that showed `time` at `at`. A jump since then does not count.
-fn carried_on((time, at): (TimestampMs, Monotonic), now: Monotonic) -> TimestampMs {
-    TimestampMs(time.0.saturating_add_unsigned(now.millis().saturating_sub(at.millis())))
 }
 
 /// Returns the latest time that more than half of the clocks have reached.

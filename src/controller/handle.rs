@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use crate::admission::{self, AdmissionError};
+use crate::clock_jumps::JumpGuard;
 use crate::leadership::{ControllerLeadership, Pending};
 use crate::machine::{Command, ControllerRefusal, Reply};
 use crate::membership::Membership;
@@ -115,6 +116,7 @@ pub struct Controller {
     pub(super) clock_offset: Mutex<Option<(i64, NodeId)>>,
     /// The cluster's time, and when this node learned it.
     pub(super) agreed_time: Mutex<Option<(TimestampMs, Monotonic)>>,
+    pub(super) jump_guard: Mutex<JumpGuard>,
     /// The times that other nodes have told this one as the active controller, and when.
     pub(super) reported_times: Mutex<BTreeMap<NodeId, (TimestampMs, Monotonic)>>,
     pub(super) failed: watch::Sender<Option<String>>,

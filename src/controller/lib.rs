@@ -19,7 +19,7 @@
 //! - `takeover`: a cluster begins with Kafka's metadata; `kafka_metadata`: what a node has of that
 //! - [`membership`]: the members that the leader accepts, and changes of the voters;
 //!   [`voter_notices`]: those changes in the timeline
-//! - [`clocks`]: whether this node's clock agrees with the active controller's
+//! - [`clocks`]: whether this node's clock agrees with the active controller's; `clock_jumps`: whether it has jumped
 //! - [`peer`]: the RPC between nodes; `service`: this node's answers
 //! - [`quorum_info`]: the quorum as DescribeQuorum shows it
 //! - [`tally`]: the counts of leader and ISR changes, by cause
@@ -119,6 +119,7 @@
 //! The copy's first controller writes the new id into the metadata.
 
 pub mod admission;
+mod clock_jumps;
 pub mod clocks;
 #[cfg(test)]
 mod cluster_tests;

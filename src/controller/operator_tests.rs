@@ -109,6 +109,20 @@ async fn retention_ignores_an_active_controllers_clock_that_is_ahead() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn retention_ignores_a_jump_of_the_only_nodes_clock() {
+    let (mut cluster, clock) = (Cluster::new(1), skewed(0));
+    cluster.clocks.insert(1, Arc::<Skewed>::clone(&clock));
+    cluster.start_all().await;
+    for jump_ms in [0, 100 * TWO_HOURS_MS, 0] {
+        clock.1.store(jump_ms, Ordering::Relaxed);
+        let ahead_ms = retention_ahead_ms(&cluster, 1).await;
+        assert!(ahead_ms.abs() < 60_000, "after a jump of {jump_ms}: {ahead_ms}");
+        assert_eq!(cluster.controller(1).clock_jump().is_some(), jump_ms > 0);
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_finds_that_its_clock_is_two_hours_behind() {
     let mut cluster = Cluster::new(1);
     cluster.start_all().await;

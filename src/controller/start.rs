@@ -299,6 +299,7 @@ impl Controller {
             missed: Mutex::default(),
             clock_offset: Mutex::default(),
             agreed_time: Mutex::default(),
+            jump_guard: Mutex::default(),
             reported_times: Mutex::default(),
             failed: watch::Sender::new(None),
             stopping: watch::Sender::new(false),

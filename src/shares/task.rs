@@ -166,7 +166,13 @@ impl Task {
             OffsetReset::Latest => ListOffset::LATEST,
             OffsetReset::ByDuration(back) => {
                 let back = i64::try_from(back.as_millis()).unwrap_or(i64::MAX);
-                TimestampMs(context.clock.wall().0.saturating_sub(back).max(0))
+                // By a clock that is ahead, the group would skip its backlog for good.
+                loop {
+                    match context.clock.expiry_time() {
+                        Some(now) => break TimestampMs(now.0.saturating_sub(back).max(0)),
+                        None => sleep(PAUSE).await,
+                    }
+                }
             }
         };
         // The middle of an open transaction is no place to begin for a group that reads what is committed.

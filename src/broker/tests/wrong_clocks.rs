@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::configs::set;
 use super::coordinators::{coordinates_group, coordinates_transactions};
 use super::deleting::create;
+use super::sleeper_queue::{GROUP, Queue, TOPIC};
 use super::world::{Node, seams};
 use crate::Server;
 use ottla_config::BrokerConfig;
@@ -15,6 +16,9 @@ use ottla_log::Log;
 use ottla_net::HostPort;
 use ottla_net::client::{ClientOptions, Connection};
 use ottla_node::seams::Seams;
+use ottla_protocol::messages::delete_share_group_offsets::{
+    DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequestTopic,
+};
 use ottla_protocol::messages::describe_transactions::DescribeTransactionsRequest;
 use ottla_protocol::messages::init_producer_id::InitProducerIdRequest;
 use ottla_protocol::messages::offset_commit::{
@@ -22,6 +26,7 @@ use ottla_protocol::messages::offset_commit::{
 };
 use ottla_protocol::messages::offset_fetch::OffsetFetchRequest;
 use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla_protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
 use ottla_record::{BatchBuilder, batches};
 use ottla_types::clock::SystemClock;
 use ottla_types::testing::until;
@@ -67,6 +72,14 @@ async fn start_controllers(seams: &[Seams; 2]) -> [Server; 2] {
     tokio::join!(controller(1, seams[0].clone()), controller(3, seams[1].clone())).into()
 }
 
+async fn start_broker(seams: Seams) -> (Node, Connection) {
+    let broker = Node::start_from(seams, &format!("{QUORUM}{BROKER}")).await;
+    let address = HostPort::new("2", 9092);
+    let client = Connection::connect(&*broker.seams.network, &address, ClientOptions::default());
+    let client = client.await.unwrap();
+    (broker, client)
+}
+
 /// Two controllers with one clock, and a broker.
 struct World {
     controllers: [Server; 2],
@@ -90,16 +103,23 @@ impl World {
         };
         let controller_seams = [seams_of(1), seams_of(3)];
         let controllers = start_controllers(&controller_seams).await;
-        let broker = Node::start_from(seams_of(2), &format!("{QUORUM}{BROKER}")).await;
-        let address = HostPort::new("2", 9092);
-        let client =
-            Connection::connect(&*broker.seams.network, &address, ClientOptions::default());
-        let client = client.await.unwrap();
+        let (broker, client) = start_broker(seams_of(2)).await;
         create(&client, NAME, "compact").await;
         set(&client, 2, NAME, "max.compaction.lag.ms", "1").await;
         coordinates_group(&client, NAME).await;
         coordinates_transactions(&client, NAME).await;
         World { controllers, controller_seams, broker, clocks, client }
+    }
+
+    /// Sets the clocks, and restarts the broker so that it accepts the jump.
+    async fn restart_with_clocks(self, ahead_ms: [i64; 2]) -> World {
+        self.set_clocks(ahead_ms).await;
+        let seams = self.broker.seams.clone();
+        self.broker.stop().await;
+        let (broker, client) = start_broker(seams).await;
+        let world = World { broker, client, ..self };
+        world.set_clocks(ahead_ms).await;
+        world
     }
 
     /// Sets the controllers' clock and the broker's. Then lets them be compared, and the coordinators look for what
@@ -191,12 +211,23 @@ async fn tombstones_offsets_and_transactional_ids_outlive_one_wrong_clock() {
         let world = World::start(0).await;
         world.set_clocks([0, before_ms]).await;
         world.write().await;
-        world.set_clocks([0, after_ms]).await;
+        let world = world.restart_with_clocks([0, after_ms]).await;
         assert_eq!(world.left().await, [true; 3], "from {before_ms} to {after_ms}");
-        world.set_clocks([MONTH_MS; 2]).await;
+        let world = world.restart_with_clocks([MONTH_MS; 2]).await;
         assert_eq!(world.left().await, [false; 3], "from {before_ms} to {after_ms}");
         world.stop().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn nothing_expires_when_all_clocks_jump_ahead() {
+    let world = World::start(0).await;
+    world.write().await;
+    world.set_clocks([MONTH_MS; 2]).await;
+    assert_eq!(world.left().await, [true; 3]);
+    let reason = world.broker.server().health_probe().health().reason;
+    assert!(reason.contains("the clock has jumped 30 days ahead"), "{reason}");
+    world.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -232,4 +263,34 @@ async fn controller_that_starts_with_its_clock_behind_does_not_set_the_timeline_
     for controller in controllers {
         controller.stop().await;
     }
+}
+
+#[tokio::test]
+async fn share_group_that_starts_by_duration_skips_nothing_for_a_wrong_clock() {
+    let queue = Queue::start().await;
+    queue.produce(&[("old", 0, 1)]).await;
+    queue.move_clock(2 * 3_600_000);
+    queue.produce(&[("recent", 0, 1)]).await;
+    assert_eq!(queue.node.server().controller().retention_time().0, queue.now_ms());
+    queue.move_clock(MONTH_MS);
+    queue.produce(&[("after the jump", 0, 1)]).await;
+
+    queue.set("share.auto.offset.reset", "by_duration:PT1H").await;
+    let topics = vec![DeleteShareGroupOffsetsRequestTopic { topic_name: TOPIC.into() }];
+    let deletion = DeleteShareGroupOffsetsRequest { group_id: GROUP.into(), topics };
+    assert_eq!(queue.admin.call(&deletion).await.unwrap().responses[0].error_code, 0);
+    let mut heartbeat = ShareGroupHeartbeatRequest {
+        group_id: GROUP.into(),
+        member_id: "worker".into(),
+        subscribed_topic_names: Some(vec![TOPIC.into()]),
+        ..Default::default()
+    };
+    until("an assignment", async || {
+        let response = queue.admin.call(&heartbeat).await.unwrap();
+        heartbeat.member_epoch = response.member_epoch;
+        response.assignment.filter(|it| !it.topic_partitions.is_empty())
+    })
+    .await;
+    assert_eq!(queue.member("worker").await.fetch(1).await.acquired, [(1, 1, 1)]);
+    queue.node.stop().await;
 }
