@@ -20,6 +20,7 @@ use crate::{Bootstrap, BrokerLifecycle, BrokerState, QuorumChange, Submitter};
 use ottla_metadata::Image;
 use ottla_metadata::features::{METADATA_VERSION, NEWEST_METADATA_LEVEL};
 use ottla_net::transport::HostPort;
+use ottla_storage::Disk;
 use ottla_types::testing::eventually;
 use ottla_types::{DirectoryId, ErrorCode, NodeId};
 
@@ -238,6 +239,59 @@ async fn rule_quorum_restored_voters_elect_the_one_that_has_what_is_committed() 
     cluster.start(2).await;
     assert_eq!(cluster.active().await, 3);
     cluster.all_images("the topic on the restored nodes too", has_topic("later")).await;
+    cluster.stop().await;
+}
+
+const RESTORE_MARKER: &str = "/data/.ottla_restored";
+
+fn mark_as_restored(cluster: &mut Cluster, id: i32) {
+    cluster.nodes[&id].disk.write_atomic(RESTORE_MARKER.as_ref(), &[]).unwrap();
+    cluster.nodes.insert(id, cluster.nodes[&id].killed());
+}
+
+async fn await_end_of_restore(cluster: &Cluster, id: i32) {
+    let is_gone = || !cluster.nodes[&id].disk.exists(RESTORE_MARKER.as_ref());
+    eventually("the marker's removal", is_gone).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rule_quorum_voter_that_knows_of_its_restore_waits_for_a_silent_member() {
+    // Voter 2 stands for one that lags.
+    let mut cluster = with_voters_put_back(3).await;
+    cluster.kill(3).await;
+    mark_as_restored(&mut cluster, 1);
+    cluster.start(2).await;
+    for _ in ["the first start", "a restart"] {
+        cluster.start(1).await;
+        let says = || cluster.controller(1).troubles().concat().contains("until node 3 answers");
+        eventually("the silent member's name", says).await;
+        tokio::time::sleep(Duration::from_secs(20)).await;
+        assert!([1, 2].iter().all(|id| !cluster.controller(*id).is_active()));
+        cluster.kill(1).await;
+    }
+    cluster.start(1).await;
+    cluster.start(3).await;
+    cluster.all_images("the topic on the restored nodes too", has_topic("later")).await;
+    await_end_of_restore(&cluster, 1).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rule_quorum_restored_voter_that_follows_a_leader_needs_no_silent_member() {
+    let mut cluster = Cluster::new(3);
+    cluster.nodes.insert(4, Node::fresh());
+    cluster.start_all().await;
+    cluster.bring_up(4).await;
+    cluster.all_images("the registration", |image| image.brokers.len() == 1).await;
+    let leader = cluster.active().await;
+    let restored = leader % 3 + 1;
+    cluster.kill(4).await;
+    cluster.kill(restored).await;
+    mark_as_restored(&mut cluster, restored);
+    cluster.start(restored).await;
+    await_end_of_restore(&cluster, restored).await;
+    cluster.kill(leader).await;
+    assert_ne!(cluster.active().await, leader);
     cluster.stop().await;
 }
 

@@ -124,7 +124,7 @@ impl Controller {
             });
             warnings.collect::<Vec<_>>()
         };
-        let lost = self.lacking_commit().or_else(|| Some(self.lost_contact()?.to_string()));
+        let lost = self.reason_to_abstain().or_else(|| Some(self.lost_contact()?.to_string()));
         lost.into_iter().chain(unreached).collect()
     }
 

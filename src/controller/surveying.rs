@@ -3,14 +3,14 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use openraft::raft::{VoteRequest, VoteResponse};
 
 use crate::handle::Controller;
 use crate::peer::PeerError;
 use crate::raft::network::MemberNetwork;
 use crate::raft::survey::{Commit, Survey};
-use ottla_types::{DirectoryId, NodeId};
+use ottla_types::{DirectoryId, Monotonic, NodeId};
 
 /// Time limit for an answer. A silent member delays an election by this, if that needs the starting voter.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -24,16 +24,28 @@ const PAUSE: Duration = Duration::from_millis(100);
 const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
 const EXPLAIN_EVERY: Duration = Duration::from_secs(15);
 
-type Member = (NodeId, MemberNetwork);
+struct Member {
+    node_id: NodeId,
+    network: MemberNetwork,
+    /// True if a candidate needs its unapplied entries too.
+    counts_whole_log: bool,
+}
 
 impl Controller {
-    /// Asks each member once. Those that have not answered are asked again until a leader is heard.
     pub(super) async fn survey(this: Weak<Self>) {
+        join(Self::ask_members(this.clone()), Self::explain_survey(this.clone())).await;
+        // A member that was silent at first may have told of later entries.
+        Self::explain_survey(this).await;
+    }
+
+    /// Asks each member once. Those that have not answered are asked again until a leader is heard.
+    async fn ask_members(this: Weak<Self>) {
         let Some(controller) = this.upgrade() else { return };
         let (history, contacts) =
             (Arc::clone(&controller.history), Arc::clone(&controller.contacts));
         let (mut place_is_ours, clock) =
             (controller.place_is_ours.subscribe(), Arc::clone(&controller.clock));
+        let is_restored = controller.directory.restore_marker().is_some();
         drop(controller);
         // From then on openraft's metrics show the members.
         if place_is_ours.wait_for(|is_ours| *is_ours).await.is_err() {
@@ -44,18 +56,44 @@ impl Controller {
             let began = clock.monotonic();
             let requests = members.into_iter().map(|member| ask(member, &history.survey));
             members = join_all(requests).await.into_iter().flatten().collect();
-            history.survey.finish();
+            history.survey.finish(members.first().filter(|_| is_restored).map(|it| it.node_id));
             tokio::time::sleep(PAUSE).await;
-            if members.is_empty() || contacts.leaderless() < clock.monotonic().since(began) {
+            let is_led = contacts.leaderless() < clock.monotonic().since(began);
+            if members.is_empty() || (is_led && !is_restored) {
+                break;
+            }
+            // A leader has all that is committed. So its answer is enough for a restored voter.
+            if is_led
+                && let Some(leader) = this.upgrade().and_then(|it| it.leader_to_ask())
+                && ask(leader, &history.survey).await.is_none()
+            {
                 break;
             }
         }
-        let mut pause = EXPLAIN_AFTER;
-        while history.survey.lacked_by(history.last()).is_some() {
-            tokio::time::sleep(std::mem::replace(&mut pause, EXPLAIN_EVERY)).await;
-            if let Some(lack) = this.upgrade().and_then(|it| it.lacking_commit()) {
-                tracing::warn!("{lack}");
+        history.survey.finish(None);
+    }
+
+    /// Says what keeps this node out of elections, until it has caught up. That ends a restore.
+    async fn explain_survey(this: Weak<Self>) {
+        let mut next_warning = Monotonic::default();
+        while let Some(controller) = this.upgrade() {
+            let Controller { history, directory, clock, .. } = &*controller;
+            if history.survey.may_stand(history.last()) {
+                if directory.restore_marker().is_some()
+                    && let Err(error) = directory.forget_restore().await
+                {
+                    tracing::warn!("{error}: the next start counts as a restore too");
+                }
+                return;
             }
+            if clock.monotonic() >= next_warning
+                && let Some(reason) = controller.reason_to_abstain()
+            {
+                tracing::warn!("{reason}");
+                next_warning = clock.monotonic().plus(EXPLAIN_EVERY);
+            }
+            drop(controller);
+            tokio::time::sleep(PAUSE).await;
         }
     }
 
@@ -66,7 +104,19 @@ impl Controller {
         let members = Arc::clone(&self.raft.metrics().borrow().membership_config);
         let others =
             members.nodes().filter(|(id, node)| **id != self.directory_id() && !node.is_given_up());
-        others.map(|(id, node)| (node.node_id, self.raft_network.to(*id, node))).collect()
+        let is_restored = self.directory.restore_marker().is_some();
+        let members = others.map(|(id, node)| Member {
+            node_id: node.node_id,
+            network: self.raft_network.to(*id, node),
+            // A broker cannot lead, so an uncommitted entry of its own would block every election.
+            counts_whole_log: is_restored && members.voter_ids().any(|voter| voter == *id),
+        });
+        members.collect()
+    }
+
+    fn leader_to_ask(&self) -> Option<Member> {
+        let leader = self.active_controller()?;
+        self.members_to_ask().into_iter().find(|member| member.node_id == leader)
     }
 
     /// Returns the response to a candidate that lacks a committed entry.
@@ -82,8 +132,25 @@ impl Controller {
         Some(VoteResponse::new(vote, self.history.last(), false))
     }
 
+    /// Says why this node elects nobody, if that is what leaves the quorum without a leader.
+    pub(super) fn reason_to_abstain(&self) -> Option<String> {
+        self.awaited_member().or_else(|| self.lacking_commit())
+    }
+
+    fn awaited_member(&self) -> Option<String> {
+        let (node_id, marker) = (self.history.survey.awaited()?, self.directory.restore_marker()?);
+        (self.contacts.leaderless() >= EXPLAIN_AFTER).then(|| {
+            format!(
+                "controller {} was restored from a snapshot, and elects nobody until node {node_id} answers: \
+                 that may have later metadata. Start it. If it is lost, remove {} and restart this controller",
+                self.itself.node_id,
+                marker.display()
+            )
+        })
+    }
+
     /// Says which committed entry this node lacks, if no leader is there to send it although a majority runs.
-    pub(super) fn lacking_commit(&self) -> Option<String> {
+    fn lacking_commit(&self) -> Option<String> {
         let Commit { entry, node_id } = self.history.survey.lacked_by(self.history.last())?;
         let has_majority =
             self.lost_contact().is_none_or(|it| it.silent().count() * 2 < it.voters.len());
@@ -99,16 +166,20 @@ impl Controller {
 }
 
 /// Returns the member if it has not answered.
-async fn ask((node_id, member): Member, survey: &Survey) -> Option<Member> {
+async fn ask(member: Member, survey: &Survey) -> Option<Member> {
     for _ in 0..ATTEMPTS {
-        match member.applied(PATIENCE).await {
-            Ok(applied) => {
-                applied.into_iter().for_each(|entry| survey.note(Commit { entry, node_id }));
+        match member.network.marks(PATIENCE).await {
+            Ok(marks) => {
+                let needed =
+                    marks.map(|it| [it.applied, it.last.filter(|_| member.counts_whole_log)]);
+                for mark in needed.into_iter().flatten().flatten() {
+                    survey.note(Commit { entry: mark.log_id, node_id: member.node_id });
+                }
                 return None;
             }
             Err(PeerError::Refused { .. }) => tokio::time::sleep(PAUSE).await,
             Err(_) => break,
         }
     }
-    Some((node_id, member))
+    Some(member)
 }

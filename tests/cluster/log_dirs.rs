@@ -136,14 +136,28 @@ fn lone_replicas_of_an_unmounted_disk_wait_for_it_or_for_an_unclean_election() {
 /// The old disk is mounted again, some time after a move to a new one.
 #[test]
 fn lone_replicas_of_an_old_copy_of_a_disk_do_not_lead() {
+    lone_replicas_of_a_copy_do_not_lead(|cluster| cluster.terminate(1), |cluster| cluster.spawn(1));
+}
+
+/// Only the stamps in `/dev/shm` show that it is old.
+#[test]
+#[cfg(target_os = "linux")]
+fn lone_replicas_of_a_snapshot_from_the_last_run_do_not_lead() {
+    lone_replicas_of_a_copy_do_not_lead(|cluster| cluster.pause(1), |cluster| cluster.resume(1));
+}
+
+fn lone_replicas_of_a_copy_do_not_lead(
+    before_copy: fn(&mut Cluster),
+    after_copy: fn(&mut Cluster),
+) {
     let mut cluster = Cluster::start_with_directories(1, 2, "");
     cluster.create_topic(TOPIC, PARTITIONS / 2, 1, &[]);
-    cluster.terminate(1);
+    before_copy(&mut cluster);
     let second = cluster.node(1).directories[1].clone();
     let (old, new) = (second.with_extension("old"), second.with_extension("new"));
     let copied = std::process::Command::new("cp").arg("-a").args([&second, &old]).status();
     assert!(copied.unwrap().success());
-    cluster.spawn(1);
+    after_copy(&mut cluster);
     cluster.await_in_sync(TOPIC, 1);
     // The copy has no folders of these.
     cluster.ottla(&[

@@ -25,7 +25,7 @@ use crate::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
 use crate::raft::contacts::Contacts;
 use crate::raft::history::History;
 use crate::raft::lease::Lease;
-use crate::raft::types::{LogId, LogMarks, MemberNode, TypeConfig, address};
+use crate::raft::types::{LogMarks, MemberNode, TypeConfig, address};
 use ottla_net::transport::HostPort;
 use ottla_types::{Clock, DirectoryId, Monotonic};
 
@@ -241,8 +241,8 @@ impl MemberNetwork {
         }
     }
 
-    /// Asks the member for the last entry that it has applied.
-    pub async fn applied(&self, patience: Duration) -> Result<Option<LogId>, PeerError> {
+    /// Asks the member for its last entries. 0.3.0 tells none.
+    pub async fn marks(&self, patience: Duration) -> Result<Option<LogMarks>, PeerError> {
         let call = async |address| {
             let client = self.network.client(self.target, address, Purpose::Signs);
             client.call(&PeerRequest::DescribeLog, patience).await
@@ -252,7 +252,7 @@ impl MemberNetwork {
             result = call(&self.address).await.or(result);
         }
         match result {
-            Ok(PeerResponse::Log(marks)) => Ok(marks.applied.map(|mark| mark.log_id)),
+            Ok(PeerResponse::Log(marks)) => Ok(Some(marks)),
             Ok(_) | Err(PeerError::TooOld { .. }) => Ok(None),
             Err(error) => Err(error),
         }

@@ -2,6 +2,9 @@
 //! entries that it acknowledged. Together with one that lags, it would elect a leader without them.
 //!
 //! While no disk is restored, a candidate that lacks a committed entry cannot win. So refusing it costs no election.
+//!
+//! A voter that knows of its restore is stricter. It waits for every member, and takes all entries of voters for committed: its
+//! forgotten acknowledgement may have committed them.
 
 use crate::raft::types::LogId;
 use ottla_types::{NodeId, watch};
@@ -18,6 +21,8 @@ struct State {
     greatest: Option<Commit>,
     /// Every member has been asked once.
     is_done: bool,
+    /// A member without whose answer this node takes part in no election.
+    awaited: Option<NodeId>,
 }
 
 #[derive(Debug)]
@@ -37,9 +42,13 @@ impl Survey {
         });
     }
 
-    /// Lets this node take part in elections. Later answers still count.
-    pub fn finish(&self) {
-        self.0.send_modify(|state| state.is_done = true);
+    /// Lets this node take part in elections, unless a member is `awaited`. Later answers still count.
+    pub fn finish(&self, awaited: Option<NodeId>) {
+        self.0.send_modify(|state| (state.is_done, state.awaited) = (true, awaited));
+    }
+
+    pub fn awaited(&self) -> Option<NodeId> {
+        self.0.borrow().awaited
     }
 
     /// Returns a committed entry that a log lacks which ends with `last`.
@@ -49,14 +58,14 @@ impl Survey {
 
     /// True if this node may stand for election now, with a log that ends with `last`.
     pub fn may_stand(&self, last: Option<LogId>) -> bool {
-        let is_done = self.0.borrow().is_done;
-        is_done && self.lacked_by(last).is_none()
+        let State { is_done, awaited, .. } = *self.0.borrow();
+        is_done && awaited.is_none() && self.lacked_by(last).is_none()
     }
 
     /// Waits until every member has been asked. True if a candidate may lead whose log ends with `last`.
     pub async fn allows(&self, last: Option<LogId>) -> bool {
         // The sender lives as long as `self`.
         let _ = self.0.subscribe().wait_for(|state| state.is_done).await;
-        self.lacked_by(last).is_none()
+        self.may_stand(last)
     }
 }

@@ -19,8 +19,13 @@ const RUNNING: &str = ".ottla_running";
 const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 /// Has the last attempt to register with the directory (`old_copy`).
 pub(crate) const REGISTRATION: &str = ".ottla_registration";
+/// Says that the directory is a restored snapshot (`restored`).
+pub(crate) const RESTORED: &str = ".ottla_restored";
 /// A directory in memory. It outlives the process, and no snapshot of a disk has it.
 const SHARED_MEMORY: &str = "/dev/shm";
+
+/// The stamps of a minute. The kernel writes a page back sooner, so a detached volume loses no more.
+const UNSYNCED_STAMPS: i64 = 240;
 
 /// The end of the previous run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,7 +89,7 @@ pub(crate) struct Markers {
 impl Markers {
     /// True if the name is that of a marker.
     pub(crate) fn is_marker(name: &str) -> bool {
-        [RUNNING, CLEAN_SHUTDOWN, REGISTRATION].contains(&name)
+        [RUNNING, CLEAN_SHUTDOWN, REGISTRATION, RESTORED].contains(&name)
     }
 
     /// Reads both markers. Must be called before any log is loaded.
@@ -94,10 +99,6 @@ impl Markers {
         let is_latest = running.as_ref().is_none_or(|marker| self.is_latest(marker));
         if is_latest && let Some(broker_epoch) = self.read_clean() {
             return PreviousRun::Clean { broker_epoch };
-        }
-        let is_stamped = running.as_ref().is_some_and(|marker| marker.stamp != 0);
-        if !is_latest && is_stamped && self.last_stamp().is_some() {
-            self.warn_of_rollback();
         }
         match running {
             Some(marker) => {
@@ -154,11 +155,44 @@ impl Markers {
         }
     }
 
+    /// True if the running marker is older than a lost page cache explains.
+    fn is_rolled_back(&self) -> bool {
+        self.outdated_marker().is_some_and(|(marker, age)| {
+            let now = self.disk.origin(&self.directory).ok().and_then(|origin| origin.mounting);
+            let is_remounted = now.is_some_and(|now| now.cast_signed() != marker.mounting);
+            // A volume that has run on another machine has that one's stamp.
+            *marker.boot_id == *self.boot_id && !(is_remounted && age <= UNSYNCED_STAMPS)
+        })
+    }
+
+    /// Writes the restore marker after a rollback. Must come before the running marker or the stamp changes.
+    fn note_rollback(&self) -> Result<(), StorageError> {
+        if self.is_rolled_back() { self.note_restore() } else { Ok(()) }
+    }
+
+    pub(crate) fn note_restore(&self) -> Result<(), StorageError> {
+        let path = self.directory.join(RESTORED);
+        self.disk.write_atomic(&path, &[]).map_err(StorageError::io("write", &path))
+    }
+
+    /// True if the directory has the restore marker, or gets it in [`Self::begin`].
+    pub(crate) fn is_restored(&self) -> Result<bool, StorageError> {
+        let path = self.directory.join(RESTORED);
+        let is_marked = self.disk.try_exists(&path).map_err(StorageError::io("look for", &path))?;
+        Ok(is_marked || self.is_rolled_back())
+    }
+
     /// True if the directory was set back while this process had it open.
-    pub(crate) fn is_rolled_back(&self) -> bool {
+    pub(crate) fn is_set_back(&self) -> bool {
+        self.outdated_marker().is_some()
+    }
+
+    /// Returns the running marker if it is older than the last stamp, and by how many stamps.
+    fn outdated_marker(&self) -> Option<(RunningMarker, i64)> {
+        let (last, marker) = (self.last_stamp()?, self.read_running()?);
+        let age = last.saturating_sub(marker.stamp);
         // A damaged marker has no stamp.
-        let marker = self.read_running().filter(|marker| marker.stamp != 0);
-        marker.zip(self.last_stamp()).is_some_and(|(marker, last)| marker.stamp < last)
+        (marker.stamp != 0 && age > 0).then_some((marker, age))
     }
 
     /// True if the machine has a place for stamps.
@@ -217,10 +251,8 @@ impl Markers {
         file.write_at(&[IoSlice::new(&stamp.to_be_bytes())], 0)
     }
 
-    /// A copy of the directory on the same machine has the same id, and another path.
     fn stamp_path(&self) -> PathBuf {
-        let place = crc32c::crc32c(self.directory.as_os_str().as_encoded_bytes());
-        Path::new(SHARED_MEMORY).join(format!("ottla-{}-{place:08x}", self.directory_id))
+        stamp_path(&self.directory, self.directory_id)
     }
 
     /// True if the page cache may hold what an earlier process could not sync: no run has closed
@@ -242,6 +274,7 @@ impl Markers {
 
     /// Notes the running broker's epoch.
     pub(crate) fn write_running(&self, broker_epoch: BrokerEpoch) -> Result<(), StorageError> {
+        self.note_rollback()?;
         let number = |known: Option<u64>| known.unwrap_or(0).cast_signed();
         let stamp = self.last_stamp().unwrap_or(0);
         let content = |written: &Path| {
@@ -263,6 +296,7 @@ impl Markers {
 
     /// Notes that the directory was closed with everything on the device.
     pub(crate) fn end(&self, broker_epoch: BrokerEpoch) -> Result<(), StorageError> {
+        self.note_rollback()?;
         let path = self.directory.join(CLEAN_SHUTDOWN);
         let written = self.disk.write_atomic(&path, clean_marker(broker_epoch).as_bytes());
         written.map_err(StorageError::io("write", &path))?;
@@ -297,13 +331,37 @@ impl Markers {
         (content == clean_marker(epoch).as_bytes()).then_some(epoch)
     }
 
-    fn remove(&self, name: &str) -> Result<(), StorageError> {
-        let path = self.directory.join(name);
-        if self.disk.exists(&path) {
-            self.disk.remove_file(&path).map_err(StorageError::io("remove", &path))?;
-        }
-        self.disk.sync_dir(&self.directory).map_err(StorageError::io("sync", &self.directory))
+    pub(crate) fn remove(&self, name: &str) -> Result<(), StorageError> {
+        remove_durably(&*self.disk, &self.directory, name)
     }
+}
+
+fn remove_durably(disk: &dyn Disk, directory: &Path, name: &str) -> Result<(), StorageError> {
+    remove_if_there(disk, &directory.join(name))?;
+    disk.sync_dir(directory).map_err(StorageError::io("sync", directory))
+}
+
+fn remove_if_there(disk: &dyn Disk, path: &Path) -> Result<(), StorageError> {
+    if disk.exists(path) {
+        disk.remove_file(path).map_err(StorageError::io("remove", path))?;
+    }
+    Ok(())
+}
+
+/// A copy of the directory on the same machine has the same id, and another path.
+fn stamp_path(directory: &Path, id: DirectoryId) -> PathBuf {
+    let place = crc32c::crc32c(directory.as_os_str().as_encoded_bytes());
+    Path::new(SHARED_MEMORY).join(format!("ottla-{id}-{place:08x}"))
+}
+
+/// Removes the evidence of a restore from a closed directory. Without the last stamp, a running marker counts as unclean.
+pub(crate) fn accept_restore(
+    disk: &dyn Disk,
+    directory: &Path,
+    id: DirectoryId,
+) -> Result<(), StorageError> {
+    remove_if_there(disk, &stamp_path(directory, id))?;
+    remove_durably(disk, directory, RESTORED)
 }
 
 /// Kafka's clean-shutdown marker, byte for byte.

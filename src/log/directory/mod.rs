@@ -6,7 +6,7 @@
 //! - `kafkas`: recognises what Kafka wrote
 //! - `marker`: tells how the last run ended; `damage`: notes what opening finds before it is repaired
 //! - `salvage`: keeps the rest of a log whose first segments are gone; `gone`: missing folders, and their stand-ins
-//! - `old_copy`: recognises a copy from before the broker's last run
+//! - `old_copy`: recognises a copy from before the broker's last run; `restored`: a snapshot of any age
 //! - `strays`: logs whose topics the metadata does not know
 //! - `meta_properties`: names the directory's owner; `new_cluster`: makes a copy a cluster of its
 //!   own
@@ -49,6 +49,7 @@ pub(crate) mod new_log;
 pub(crate) mod old_copy;
 pub(crate) mod opening;
 pub(crate) mod recovery;
+mod restored;
 pub(crate) mod room;
 pub(crate) mod salvage;
 pub(crate) mod strays;
@@ -137,6 +138,8 @@ pub struct LogDirectory {
     pub(crate) previous_run: PreviousRun,
     /// See [`LogDirectory::is_old_copy`].
     pub(crate) is_old_copy: AtomicBool,
+    /// See [`LogDirectory::restore_marker`].
+    pub(crate) was_restored: bool,
     pub(crate) broker_epoch: Mutex<BrokerEpoch>,
     /// Held during a checkpoint: one at a time.
     pub(crate) checkpointing: Mutex<()>,
@@ -218,10 +221,12 @@ impl LogDirectory {
     /// Makes the next run take every snapshot from before now for an unclean one (rule `unclean`).
     pub(crate) fn stamp_blocking(&self) -> std::io::Result<()> {
         let (markers, mut broker_epoch) = (self.markers(), self.broker_epoch.lock());
-        if markers.is_rolled_back() {
+        if markers.is_set_back() {
             // Not even a clean stop may vouch for these logs.
             *broker_epoch = BrokerEpoch::NONE;
             self.shared.go_offline("it was set back to a snapshot while the broker ran");
+            // The stamp is about to fail, which removes the evidence.
+            markers.note_restore().map_err(std::io::Error::other)?;
         }
         markers.stamp(&self.shared.log_ends)
     }

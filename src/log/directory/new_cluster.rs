@@ -3,6 +3,7 @@
 
 use std::path::PathBuf;
 
+use crate::directory::marker::accept_restore;
 use crate::directory::meta_properties::MetaProperties;
 use crate::directory::opening::LOCK;
 use crate::error::{OpenError, StorageError};
@@ -92,6 +93,8 @@ pub fn found_new_cluster(
         let (cluster_id, former_cluster_id) = (Some(to.clone()), Some(from.clone()));
         let meta = MetaProperties { cluster_id, former_cluster_id, ..meta };
         meta.write(disk, path).map_err(OpenError::from)?;
+        // No node of the new cluster has anything later.
+        accept_restore(disk, path, meta.directory_id).map_err(OpenError::from)?;
     }
     Ok(NewCluster { from, to })
 }

@@ -21,6 +21,10 @@ const MOST_INCARNATIONS: usize = 32;
 /// Not [`BrokerEpoch::NONE`], which says that the broker has never registered.
 const UNKNOWN: BrokerEpoch = BrokerEpoch(-2);
 
+/// What operators are told of an old copy.
+pub(super) const CONSEQUENCE: &str = "Its replicas catch up. A partition with no other replica in sync waits for an \
+                                      unclean election: ask for that only on the disk with the latest records";
+
 /// A broker's last registration, as the active controller has it. Peers send it to each other.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastRegistration {
@@ -82,6 +86,13 @@ impl LogDirectory {
         let is_found = last.is_some_and(|last| is_old(noted.as_ref(), self.previous_run, last));
         let is_old_copy = is_found || noted.as_ref().is_some_and(|it| it.is_old_copy);
         self.is_old_copy.store(is_old_copy, Ordering::Release);
+        if is_found {
+            tracing::warn!(
+                path = %self.path().display(),
+                "this is an old copy, or one was used by mistake: the broker's last run had another copy of this \
+                 directory. {CONSEQUENCE}"
+            );
+        }
         let marked = if is_found { self.make_logs_stand_ins() } else { Ok(()) };
         let earlier =
             noted.into_iter().flat_map(|it| it.incarnations).filter(|it| *it != incarnation.0);
@@ -120,13 +131,15 @@ impl LogDirectory {
         offload(&*self.shared.offload, job).await?
     }
 
+    /// Counts as an old copy from the next registration on, whatever the controller knows.
+    pub(super) fn become_old_copy(&self) -> Result<(), StorageError> {
+        self.make_logs_stand_ins()?;
+        let none = RegistrationAttempt { after: UNKNOWN.0, ..RegistrationAttempt::default() };
+        let attempt = self.last_attempt().unwrap_or(none);
+        self.note_attempt(&RegistrationAttempt { is_old_copy: true, ..attempt })
+    }
+
     fn make_logs_stand_ins(&self) -> Result<(), StorageError> {
-        tracing::warn!(
-            path = %self.path().display(),
-            "this is an old copy, or one was used by mistake: the broker's last run had another copy of this \
-             directory. Its replicas catch up. A partition with no other replica in sync waits for an unclean \
-             election: ask for that only on the disk with the latest records"
-        );
         let logs = self.all_logs();
         logs.iter()
             .filter(|log| log.topic_partition().topic.as_str() != METADATA_TOPIC)

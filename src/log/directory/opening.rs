@@ -60,6 +60,8 @@ pub(crate) fn open(
     let cache_survived = markers.cache_survived();
     // Errors that refuse the whole directory must come before anything in it is changed.
     let read = read_catalog(&path, &environment, meta.directory_id)?;
+    let was_restored = markers.is_restored()?;
+    let previous_run = if was_restored { previous_run.damaged() } else { previous_run };
     markers.begin(previous_run)?;
     // A node must start on a full disk too. The next start tries again.
     if !is_new && let Err(error) = meta.keep_kafka_out(disk, &path) {
@@ -110,6 +112,7 @@ pub(crate) fn open(
         creations: Arc::default(),
         previous_run,
         is_old_copy: false.into(),
+        was_restored,
         broker_epoch: Mutex::new(previous_run.intact_epoch().unwrap_or(BrokerEpoch::NONE)),
         checkpointing: Mutex::new(()),
         checkpoints: Mutex::new(None),
@@ -117,6 +120,9 @@ pub(crate) fn open(
         environment,
     };
     directory.recall_damage();
+    if was_restored {
+        directory.distrust_restored_logs()?;
+    }
     Ok(Arc::new(directory))
 }
 

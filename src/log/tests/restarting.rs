@@ -153,6 +153,77 @@ fn rule_unclean_a_directory_that_is_rolled_back_in_place_is_not_as_the_process_l
     }
 }
 
+/// The volume loses its page cache. The machine runs on, and keeps its memory.
+fn remounted(world: &World) -> World {
+    let memory = Path::new("/dev/shm");
+    let paths = world.disk.list(memory).unwrap().into_iter().map(|it| memory.join(it.name));
+    let files: Vec<_> = paths.map(|path| (world.disk.read(&path).unwrap(), path)).collect();
+    let after = World { boot_id: world.boot_id.clone(), ..world.crash(1) };
+    after.disk.create_dir_all(memory).unwrap();
+    for (content, path) in files {
+        after.disk.write_atomic(&path, &content).unwrap();
+    }
+    after
+}
+
+#[test]
+fn rule_unclean_the_logs_of_a_restored_snapshot_are_stand_ins() {
+    let (running, restored) =
+        (Path::new("/data/.ottla_running"), Path::new("/data/.ottla_restored"));
+    for (case, is_distrusted) in [
+        ("a kill", false),
+        ("a rollback", true),
+        ("a rollback under the running process", true),
+        ("a rollback just before a clean stop", true),
+        ("a rollback of an hour, and a new mount", true),
+        ("a lost page cache, and a new mount", false),
+        ("a rollback for a new cluster", false),
+        ("a volume from another machine", false),
+        ("the operator's marker", true),
+        ("the operator's marker for a new cluster", false),
+    ] {
+        let world = World::new();
+        world.disk.create_dir_all(Path::new("/dev/shm")).unwrap();
+        let (directory, _log) = one_log(&world);
+        directory.set_broker_epoch(BrokerEpoch(8)).unwrap();
+        directory.stamp_blocking().unwrap();
+        let snapshot = world.disk.read(running).unwrap();
+        for _ in 0..if case.contains("an hour") { 4 * 3_600 } else { 1 } {
+            directory.stamp_blocking().unwrap();
+        }
+        match case {
+            "a kill" => {}
+            _ if case.contains("marker") => world.disk.write_atomic(restored, &[]).unwrap(),
+            _ => world.disk.write_atomic(running, &snapshot).unwrap(),
+        }
+        if case.contains("running") {
+            directory.stamp_blocking().unwrap_err();
+        }
+        if case.contains("clean stop") {
+            directory.close_blocking().unwrap();
+        }
+        let mut world = if case.contains("new mount") { remounted(&world) } else { world.kill() };
+        if case.contains("another machine") {
+            world.boot_id.push('2');
+        }
+        if case.contains("new cluster") {
+            let meta = MetaProperties::read(&*world.disk, Path::new("/data")).unwrap().unwrap();
+            let other = MetaProperties { cluster_id: Some("other".to_owned()), ..meta.clone() };
+            other.write(&*world.disk, Path::new("/data")).unwrap();
+            crate::found_new_cluster(&*world.disk, &["/data".into()], meta.cluster_id.as_deref())
+                .unwrap();
+        }
+        // The first start dies before it registers.
+        let is_intact = world.open().previous_run().intact_epoch().is_some();
+        assert_eq!(is_intact, case == "a kill", "{case}");
+        assert!(!world.disk.exists(restored), "{case}");
+        let directory = world.crash(1).open();
+        directory.prepare_registration_blocking(IncarnationId(uuid::Uuid::max()), None).unwrap();
+        assert_eq!(directory.logs()[0].is_stand_in(), is_distrusted, "{case}");
+        assert_eq!(directory.is_old_copy(), is_distrusted, "{case}");
+    }
+}
+
 /// The process is killed before the stamp has risen after the snapshot.
 #[test]
 fn rule_unclean_a_rollback_of_the_last_append_is_noticed() {
