@@ -10,7 +10,9 @@ mod planted;
 mod released;
 mod source;
 
+use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 
 use source::Source;
 
@@ -209,8 +211,11 @@ fn root() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
 }
 
-fn read_folder(folder: &str) -> Vec<Source> {
-    source::read_tree(&root().join(folder))
+/// Reads it once for all tests: that takes longer than most checks.
+fn read_folder(folder: &'static str) -> Arc<[Source]> {
+    static READ: Mutex<BTreeMap<&str, Arc<[Source]>>> = Mutex::new(BTreeMap::new());
+    let read = || source::read_tree(&root().join(folder)).into();
+    Arc::clone(READ.lock().unwrap().entry(folder).or_insert_with(read))
 }
 
 fn hold_against_the_source(page: &str, check: fn(&str, &[Source]) -> Vec<String>) {

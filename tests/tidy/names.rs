@@ -46,6 +46,7 @@ pub fn private(source: &Source) -> Vec<String> {
 /// their files have the names of the APIs.
 pub fn unlisted_files(sources: &[Source]) -> Vec<String> {
     let mut complaints = Vec::new();
+    let shipped: Vec<_> = sources.iter().filter(|it| !it.shipped.trim().is_empty()).collect();
     for source in sources {
         let Some(folder) = source
             .path
@@ -61,7 +62,7 @@ pub fn unlisted_files(sources: &[Source]) -> Vec<String> {
         }
         let listed: Vec<&str> =
             header.split('`').skip(1).step_by(2).flat_map(identifiers).collect();
-        for other in sources.iter().filter(|other| !other.shipped.trim().is_empty()) {
+        for other in &shipped {
             let Some(name) = other.path.strip_prefix(folder) else { continue };
             let name = name.strip_suffix("/mod.rs").or(name.strip_suffix(".rs")).unwrap_or(name);
             if !["mod", "lib"].contains(&name) && !name.contains('/') && !listed.contains(&name) {
