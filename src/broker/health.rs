@@ -137,7 +137,7 @@ impl HealthProbe {
     /// Returns the node's present health.
     pub fn health(&self) -> Health {
         let roles = roles(self.broker.is_some(), self.is_controller);
-        let lost = self.controller.lost_contact().map(|lost| lost.to_string());
+        let lost = self.controller.reason_without_leader();
         let (state, reason) = match &self.broker {
             Some(broker) => broker_state(
                 *broker.lifecycle.state().borrow(),

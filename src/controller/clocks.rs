@@ -80,7 +80,7 @@ impl fmt::Display for ClockJump {
         write!(
             f,
             "the clock has jumped {} the elapsed time. Retention ignores a jump for its first 24 hours, or until this \
-             node restarts. If the clock is wrong, correct it before then",
+             node restarts. Then it deletes records by the new time: if that is wrong, correct it first",
             self.0
         )
     }

@@ -260,16 +260,15 @@ async fn rule_quorum_voter_that_knows_of_its_restore_waits_for_a_silent_member()
     let mut cluster = with_voters_put_back(3).await;
     cluster.kill(3).await;
     mark_as_restored(&mut cluster, 1);
-    cluster.start(2).await;
-    for _ in ["the first start", "a restart"] {
-        cluster.start(1).await;
-        let says = || cluster.controller(1).troubles().concat().contains("until node 3 answers");
-        eventually("the silent member's name", says).await;
-        tokio::time::sleep(Duration::from_secs(20)).await;
-        assert!([1, 2].iter().all(|id| !cluster.controller(*id).is_active()));
-        cluster.kill(1).await;
-    }
+    let says = |cluster: &Cluster, text| cluster.controller(1).troubles().concat().contains(text);
     cluster.start(1).await;
+    eventually("both names", || says(&cluster, "an answer from node 2 and node 3.")).await;
+    cluster.kill(1).await;
+    cluster.start(1).await;
+    cluster.start(2).await;
+    eventually("one name", || says(&cluster, "an answer from node 3.")).await;
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    assert!([1, 2].iter().all(|id| !cluster.controller(*id).is_active()));
     cluster.start(3).await;
     cluster.all_images("the topic on the restored nodes too", has_topic("later")).await;
     await_end_of_restore(&cluster, 1).await;

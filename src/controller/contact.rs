@@ -124,8 +124,12 @@ impl Controller {
             });
             warnings.collect::<Vec<_>>()
         };
-        let lost = self.reason_to_abstain().or_else(|| Some(self.lost_contact()?.to_string()));
-        lost.into_iter().chain(unreached).collect()
+        self.reason_without_leader().into_iter().chain(unreached).collect()
+    }
+
+    /// Says why this node has no active controller, once that has lasted.
+    pub fn reason_without_leader(&self) -> Option<String> {
+        self.reason_to_abstain().or_else(|| Some(self.lost_contact()?.to_string()))
     }
 
     /// Returns what is missing if this node has heard no active controller for longer than a session.

@@ -56,7 +56,8 @@ impl Controller {
             let began = clock.monotonic();
             let requests = members.into_iter().map(|member| ask(member, &history.survey));
             members = join_all(requests).await.into_iter().flatten().collect();
-            history.survey.finish(members.first().filter(|_| is_restored).map(|it| it.node_id));
+            let awaited = members.iter().filter(|_| is_restored).map(|it| it.node_id);
+            history.survey.finish(awaited.collect());
             tokio::time::sleep(PAUSE).await;
             let is_led = contacts.leaderless() < clock.monotonic().since(began);
             if members.is_empty() || (is_led && !is_restored) {
@@ -70,7 +71,7 @@ impl Controller {
                 break;
             }
         }
-        history.survey.finish(None);
+        history.survey.finish(Vec::new());
     }
 
     /// Says what keeps this node out of elections, until it has caught up. That ends a restore.
@@ -134,16 +135,21 @@ impl Controller {
 
     /// Says why this node elects nobody, if that is what leaves the quorum without a leader.
     pub(super) fn reason_to_abstain(&self) -> Option<String> {
-        self.awaited_member().or_else(|| self.lacking_commit())
+        self.awaited_members().or_else(|| self.lacking_commit())
     }
 
-    fn awaited_member(&self) -> Option<String> {
-        let (node_id, marker) = (self.history.survey.awaited()?, self.directory.restore_marker()?);
-        (self.contacts.leaderless() >= EXPLAIN_AFTER).then(|| {
+    fn awaited_members(&self) -> Option<String> {
+        let marker = self.directory.restore_marker()?;
+        let mut awaited = self.history.survey.awaited();
+        awaited.sort_unstable();
+        let nodes: Vec<_> = awaited.iter().map(|node| format!("node {node}")).collect();
+        (!nodes.is_empty() && self.contacts.leaderless() >= EXPLAIN_AFTER).then(|| {
             format!(
-                "controller {} was restored from a snapshot, and elects nobody until node {node_id} answers: \
-                 that may have later metadata. Start it. If it is lost, remove {} and restart this controller",
+                "controller {} was restored from a snapshot, and elects nobody without an answer from {}. Start \
+                 every such node: it may have later metadata. Only if all are lost, give that metadata up: remove \
+                 {} and restart this controller",
                 self.itself.node_id,
+                nodes.join(" and "),
                 marker.display()
             )
         })

@@ -16,13 +16,13 @@ pub struct Commit {
     pub node_id: NodeId,
 }
 
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Default)]
 struct State {
     greatest: Option<Commit>,
     /// Every member has been asked once.
     is_done: bool,
-    /// A member without whose answer this node takes part in no election.
-    awaited: Option<NodeId>,
+    /// The members without whose answers this node takes part in no election.
+    awaited: Vec<NodeId>,
 }
 
 #[derive(Debug)]
@@ -43,12 +43,12 @@ impl Survey {
     }
 
     /// Lets this node take part in elections, unless a member is `awaited`. Later answers still count.
-    pub fn finish(&self, awaited: Option<NodeId>) {
+    pub fn finish(&self, awaited: Vec<NodeId>) {
         self.0.send_modify(|state| (state.is_done, state.awaited) = (true, awaited));
     }
 
-    pub fn awaited(&self) -> Option<NodeId> {
-        self.0.borrow().awaited
+    pub fn awaited(&self) -> Vec<NodeId> {
+        self.0.borrow().awaited.clone()
     }
 
     /// Returns a committed entry that a log lacks which ends with `last`.
@@ -58,8 +58,8 @@ impl Survey {
 
     /// True if this node may stand for election now, with a log that ends with `last`.
     pub fn may_stand(&self, last: Option<LogId>) -> bool {
-        let State { is_done, awaited, .. } = *self.0.borrow();
-        is_done && awaited.is_none() && self.lacked_by(last).is_none()
+        let is_done = self.0.borrow().is_done;
+        is_done && self.awaited().is_empty() && self.lacked_by(last).is_none()
     }
 
     /// Waits until every member has been asked. True if a candidate may lead whose log ends with `last`.
