@@ -57,6 +57,10 @@ const NEED_SCENARIOS: &[&str] = &[
     "vouches-for-whom-it-has-disowned",
 ];
 
+/// Bugs that show only on slow disks, which few of the usual runs have.
+const NEED_SLOW_DISKS: &[&str] =
+    &["fetches-nothing-while-a-start-moves", "reads-old-records-on-a-worker"];
+
 #[derive(Debug)]
 struct Bug {
     /// The name by which it is chosen.
@@ -77,6 +81,8 @@ impl Bug {
         } else if ["stays-in-sync-without-room", "waits-for-who-was-taken-out"].contains(&self.name)
         {
             "one_full_disk_holds_nobody_up"
+        } else if NEED_SLOW_DISKS.contains(&self.name) {
+            "slow_disks_cost"
         } else if self.name == "never-joins-again" {
             "voters_change_while_some_are_silent"
         } else if is_among(takeover::BUGS) {
