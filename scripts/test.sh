@@ -67,7 +67,7 @@ exports() {
 # than they work, beside each other.
 cluster() {
   local failed=0 quiet=(bit_rot:: compaction:: configs:: console_groups:: console_tools:: data_path:: dlq:: first_start::
-    mirror:: old_data:: open_files:: schemas:: share_tools:: start_errors:: topics:: unsafe_recovery::)
+    mirror:: missing_coordinator:: old_data:: open_files:: schemas:: share_tools:: start_errors:: topics:: unsafe_recovery::)
   steady cargo test --locked --test cluster -- --test-threads=3 "${quiet[@]}" || failed=1
   steady cargo test --locked --test cluster -- --test-threads=1 "${quiet[@]/#/--skip=}" || failed=1
   return $failed

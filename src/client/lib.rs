@@ -8,7 +8,7 @@
 //! - [`features`]: the cluster's feature levels
 //! - [`dead_letters`]: looks at the dead letters of share groups, and sends them back
 //! - [`deletions`]: deletes the oldest records
-//! - [`groups`]: requests to the coordinators of groups
+//! - [`groups`]: requests to the coordinators of groups; [`coordinators`]: checks that none is missing from a list
 //! - [`shares`]: share groups, and the consumer that is a member of one; [`streams`]: streams groups
 //! - [`transactions`]: transactions, and the producers that partitions remember; [`waiting`]: who waits
 //!   for them
@@ -35,6 +35,7 @@ mod cluster;
 pub mod configs;
 pub mod consumed;
 pub mod consumer;
+pub mod coordinators;
 pub mod copying;
 pub mod dead_letters;
 pub mod deletions;

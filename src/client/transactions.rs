@@ -19,7 +19,8 @@ use ottla_protocol::messages::write_txn_markers::{
 };
 use ottla_types::ids::by_topic;
 use ottla_types::{
-    NodeId, Offset, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs, TopicPartition,
+    ErrorCode, NodeId, Offset, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs,
+    TopicPartition,
 };
 
 /// The time limit for a transaction that is begun only to end the one before.
@@ -101,6 +102,37 @@ impl Cluster {
             .collect();
         all.sort();
         Ok(all)
+    }
+
+    /// Lists the transactional ids of `producers`. A producer that is left out is known to no coordinator.
+    ///
+    /// # Errors
+    /// One is left out, and a coordinator is missing or ACLs hide transactional ids. Its transaction would
+    /// pass for a hanging one, and an abort could remove committed records.
+    pub async fn transactions_of(
+        &self,
+        producers: &BTreeSet<ProducerId>,
+    ) -> Result<Vec<ListedTransaction>, ClientFailure> {
+        // An empty filter would match all.
+        if producers.is_empty() {
+            return Ok(Vec::new());
+        }
+        let ids = Vec::from_iter(producers.iter().copied());
+        let list = || self.list_transactions(&ids, None, None);
+        let listed = list().await?;
+        if producers.is_subset(&listed.iter().map(|it| it.producer_id).collect()) {
+            return Ok(listed);
+        }
+        let checked = self.list_from_all_coordinators(KeyType::Transaction, list()).await?;
+        match checked.missing_acl {
+            None => Ok(checked.entries),
+            Some(acl) => Err(ClientFailure::Refused {
+                code: ErrorCode::TransactionalIdAuthorizationFailed,
+                message: Some(format!(
+                    "cannot tell whether an open transaction hangs without {acl}"
+                )),
+            }),
+        }
     }
 
     /// Returns the aborts and fenced producers that the coordinators remember, of one transactional
@@ -213,13 +245,9 @@ impl Cluster {
                 }
             }));
         }
-        if open.is_empty() {
-            return Ok(open);
-        }
         let ids: BTreeSet<ProducerId> = open.iter().map(|it| it.producer_id).collect();
-        let ids: Vec<ProducerId> = ids.into_iter().collect();
         let mut known = BTreeMap::new();
-        for listed in self.list_transactions(&ids, None, None).await? {
+        for listed in self.transactions_of(&ids).await? {
             let described = self.describe_transaction(&listed.id).await?;
             known.insert(listed.producer_id, (listed.id, described));
         }

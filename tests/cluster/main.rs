@@ -43,6 +43,7 @@
 //! - `mirror`: a move from one cluster to another, with the same offsets
 //! - `schemas`: the schema registry while its leaders are killed
 //! - `operator`: a broker that must not be unregistered, a throttled client, `ottla health`
+//! - `missing_coordinator`: tools do not act on an incomplete list of groups or transactions
 //! - `start_errors`: a start that cannot succeed says why in one line
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
@@ -77,6 +78,7 @@ mod logs;
 mod lost_majority;
 mod members;
 mod mirror;
+mod missing_coordinator;
 mod namespaces;
 mod networks;
 mod old_data;

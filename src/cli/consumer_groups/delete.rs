@@ -18,7 +18,7 @@ pub(super) async fn groups(
     cluster: &Cluster,
     args: &ConsumerGroupsArgs,
 ) -> anyhow::Result<ExitCode> {
-    let groups = super::named_groups(cluster, args).await?;
+    let groups = super::groups_to_change(cluster, args).await?;
     print_deleted(&cluster.delete_groups(&groups).await?, "consumer")
 }
 

@@ -21,7 +21,9 @@ use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unkn
 use crate::kafka_name;
 use args::Action;
 pub use args::ConsumerGroupsArgs;
-use ottla_client::{Cluster, ClusterOptions};
+use ottla_client::groups::KeyType;
+use ottla_client::groups::listing::ListedGroup;
+use ottla_client::{ClientFailure, Cluster, ClusterOptions};
 
 /// Runs the one action that the flags ask for.
 pub(super) async fn run(args: ConsumerGroupsArgs) -> anyhow::Result<ExitCode> {
@@ -114,6 +116,30 @@ async fn named_groups(cluster: &Cluster, args: &ConsumerGroupsArgs) -> anyhow::R
     }
     let listed = cluster.list_groups(&[], &[]).await?;
     Ok(listed.into_iter().map(|group| group.group_id).collect())
+}
+
+/// The groups that the flags select for a change.
+async fn groups_to_change(
+    cluster: &Cluster,
+    args: &ConsumerGroupsArgs,
+) -> anyhow::Result<Vec<String>> {
+    match args.all_groups {
+        true => all_groups(cluster, || cluster.list_groups(&[], &[])).await,
+        false => Ok(args.group.clone()),
+    }
+}
+
+/// The ids that `list` returns once no coordinator is missing. A change of all groups must leave none out.
+pub(super) async fn all_groups<F: Future<Output = Result<Vec<ListedGroup>, ClientFailure>>>(
+    cluster: &Cluster,
+    list: impl Fn() -> F,
+) -> anyhow::Result<Vec<String>> {
+    let attempt = || cluster.list_from_all_coordinators(KeyType::Group, list());
+    let checked = cluster.retry("all coordinators", attempt).await?;
+    if let Some(acl) = checked.missing_acl {
+        eprintln!("WARN --all-groups may leave groups out: this user lacks {acl}");
+    }
+    Ok(checked.entries.into_iter().map(|group| group.group_id).collect())
 }
 
 /// Checks a regular expression as the brokers would (KIP-848): they use RE2's syntax, and so does

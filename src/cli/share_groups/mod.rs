@@ -17,7 +17,7 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use crate::connection::connect;
-use crate::consumer_groups::{complain, exit_code, list, options};
+use crate::consumer_groups::{all_groups, complain, exit_code, list, options};
 use crate::kafka_name;
 pub use args::ShareGroupsArgs;
 use args::{Action, View};
@@ -49,7 +49,11 @@ async fn act(
     match action {
         Action::List(states) => list_groups(cluster, states.as_deref()).await,
         Action::Describe(view) => describe_groups(cluster, args, &view).await,
-        Action::Delete => change::delete(cluster, &named_groups(cluster, args).await?).await,
+        Action::Delete if args.all_groups => {
+            change::delete(cluster, &all_groups(cluster, || cluster.list_share_groups()).await?)
+                .await
+        }
+        Action::Delete => change::delete(cluster, &args.group).await,
         Action::ResetOffsets(group, scenario) => {
             change::reset_offsets(cluster, args, group, &scenario).await
         }

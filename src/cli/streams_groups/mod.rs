@@ -17,7 +17,7 @@ use std::process::ExitCode;
 
 use crate::connection::connect;
 use crate::consumer_groups::describe::history;
-use crate::consumer_groups::{complain, list, options};
+use crate::consumer_groups::{all_groups, complain, list, options};
 use crate::kafka_name;
 use args::Action;
 pub use args::StreamsGroupsArgs;
@@ -44,7 +44,9 @@ async fn act(
     args: &StreamsGroupsArgs,
     action: Action,
 ) -> anyhow::Result<ExitCode> {
+    let is_change = matches!(action, Action::Delete | Action::ResetOffsets(_));
     let groups = match args.all_groups {
+        true if is_change => all_groups(cluster, || cluster.list_streams_groups()).await?,
         true => cluster.list_streams_groups().await?.into_iter().map(|it| it.group_id).collect(),
         false => args.group.clone(),
     };

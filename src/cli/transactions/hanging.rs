@@ -44,14 +44,10 @@ pub(super) async fn find(
     let ids: BTreeSet<ProducerId> =
         old.iter().map(|(_, producer)| ProducerId(producer.producer_id)).collect();
     let mut expected: BTreeSet<(i64, TopicPartition)> = BTreeSet::new();
-    if !ids.is_empty() {
-        let ids: Vec<ProducerId> = ids.into_iter().collect();
-        for listed in cluster.list_transactions(&ids, None, None).await? {
-            let described = cluster.describe_transaction(&listed.id).await?;
-            let partitions = described.partitions.into_iter();
-            expected
-                .extend(partitions.map(|topic_partition| (listed.producer_id.0, topic_partition)));
-        }
+    for listed in cluster.transactions_of(&ids).await? {
+        let described = cluster.describe_transaction(&listed.id).await?;
+        let partitions = described.partitions.into_iter();
+        expected.extend(partitions.map(|topic_partition| (listed.producer_id.0, topic_partition)));
     }
     let hanging = old.into_iter().filter(|(topic_partition, producer)| {
         !expected.contains(&(producer.producer_id, topic_partition.clone()))

@@ -134,10 +134,10 @@ impl MirrorDriver {
             return Ok(());
         }
         let (image, id, is_last) = (self.metadata.image(), &mirror.cluster_id, last.is_some());
-        if is_last {
-            source.list(id).await?.check_coordinators()?;
-        }
-        let listed = source.groups().await?;
+        let listed = match is_last {
+            true => source.groups_of_all_coordinators().await?,
+            false => source.groups().await?,
+        };
         self.recall_groups(mirror, groups).await;
         let ids = groups.take_listed(mirror, listed);
         if ids.is_empty() {

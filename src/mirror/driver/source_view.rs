@@ -7,11 +7,11 @@ use std::time::Duration;
 use crate::driver::settings::{SourceSetting, SourceSettings};
 use crate::source::{check_cluster_id, explain};
 use ottla_client::configs::ResourceType;
+use ottla_client::groups::KeyType;
 use ottla_client::groups::listing::AnyGroup;
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::transactions::ListedTransaction;
 use ottla_client::{ClientFailure, Cluster};
-use ottla_metadata::topic_name::CONSUMER_OFFSETS;
 use ottla_metadata::{Image, MirroredTopic, Topic, topic_name};
 use ottla_net::client::ClientError;
 use ottla_protocol::messages::describe_configs::{
@@ -49,7 +49,6 @@ pub(super) struct SourceTopic {
     pub partitions: i32,
     pub replication_factor: usize,
     pub is_marked_internal: bool,
-    pub has_offline_partition: bool,
 }
 
 /// Where a partition of the source ends.
@@ -69,16 +68,6 @@ impl Listing {
         topic_name::is_reserved(name)
             || name.starts_with(MSK_CANARY)
             || (is_marked && name.starts_with("__"))
-    }
-
-    /// Fails if no broker would list some groups, and none would say so.
-    pub fn check_coordinators(&self) -> Result<(), String> {
-        match self.topics.get(CONSUMER_OFFSETS).is_some_and(|it| it.has_offline_partition) {
-            true => Err(format!(
-                "the source cannot list all its groups: a partition of {CONSUMER_OFFSETS} has no leader there"
-            )),
-            false => Ok(()),
-        }
     }
 
     /// The topic that `mirrored` is a copy of, unless that was deleted.
@@ -182,6 +171,13 @@ impl SourceView {
         within("its groups", self.cluster.list_all_groups()).await
     }
 
+    /// Like [`SourceView::groups`], but fails while a coordinator is missing.
+    pub async fn groups_of_all_coordinators(&self) -> Result<Vec<AnyGroup>, String> {
+        let list = self.cluster.list_all_groups();
+        let checked = self.cluster.list_from_all_coordinators(KeyType::Group, list);
+        Ok(within("its groups", checked).await?.entries)
+    }
+
     /// Returns those of `partitions` in which no transaction is being committed.
     pub async fn without_commit(
         &self,
@@ -240,7 +236,6 @@ fn source_topic(topic: &MetadataResponseTopic) -> SourceTopic {
             .min()
             .unwrap_or(0),
         is_marked_internal: topic.is_internal,
-        has_offline_partition: topic.partitions.iter().any(|it| it.leader_id < 0),
     }
 }
 
@@ -287,20 +282,5 @@ mod tests {
         });
         let is_none = |id| is_none_committing(&[ProducerId(1), ProducerId(id)], &listed);
         assert_eq!([1, 2, 3, 4].map(is_none), [true, false, false, false]);
-    }
-
-    #[test]
-    fn groups_are_not_all_listed_while_a_partition_of_their_offsets_has_no_leader() {
-        use ottla_protocol::messages::metadata::MetadataResponsePartition;
-        for (name, leader_id, is_whole) in
-            [(CONSUMER_OFFSETS, 0, true), (CONSUMER_OFFSETS, -1, false), ("orders", -1, true)]
-        {
-            let led_by = |leader_id| MetadataResponsePartition { leader_id, ..Default::default() };
-            let partitions = vec![led_by(1), led_by(leader_id)];
-            let topic = source_topic(&MetadataResponseTopic { partitions, ..Default::default() });
-            let listing =
-                Listing { cluster_id: None, topics: [(TopicName::new(name), topic)].into() };
-            assert_eq!(listing.check_coordinators().is_ok(), is_whole, "{name} {leader_id}");
-        }
     }
 }

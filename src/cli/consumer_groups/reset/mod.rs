@@ -42,7 +42,7 @@ pub(super) async fn run(
     if !args.dry_run && !args.execute {
         eprintln!("{NO_ACTION}");
     }
-    let groups = super::named_groups(cluster, args).await?;
+    let groups = super::groups_to_change(cluster, args).await?;
     let file = read_file(scenario, &groups)?;
     let mut plan = Plan::new();
     let mut is_refused = false;
