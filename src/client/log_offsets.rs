@@ -70,13 +70,35 @@ impl Cluster {
         point: LogPoint,
         is_read_committed: bool,
     ) -> Result<BTreeMap<TopicPartition, Offset>, ClientFailure> {
+        Ok(self.log_offsets_and_offline(partitions, point, is_read_committed).await?.0)
+    }
+
+    /// Like [`Cluster::log_offsets`], but fails if a partition has no leader. So one that is left out has
+    /// no such record, and a reader may go to its end.
+    pub async fn log_offsets_of_all(
+        &self,
+        partitions: &BTreeSet<TopicPartition>,
+        point: LogPoint,
+    ) -> Result<BTreeMap<TopicPartition, Offset>, ClientFailure> {
+        let (found, offline) = self.log_offsets_and_offline(partitions, point, false).await?;
+        offline.first().map_or(Ok(found), |partition| Err(no_leader(partition)))
+    }
+
+    /// The offsets at `point`, and the partitions without a leader.
+    pub(crate) async fn log_offsets_and_offline(
+        &self,
+        partitions: &BTreeSet<TopicPartition>,
+        point: LogPoint,
+        is_read_committed: bool,
+    ) -> Result<(BTreeMap<TopicPartition, Offset>, Vec<TopicPartition>), ClientFailure> {
         let mut pending = partitions.clone();
-        let mut found = BTreeMap::new();
+        let (mut found, mut offline) = (BTreeMap::new(), Vec::new());
         let start = self.clock().monotonic();
         while !pending.is_empty() {
             let mut failure = None;
             let (by_leader, missing) = self.by_leader(&pending).await?;
             pending.retain(|partition| !missing.contains(partition));
+            offline.extend(missing);
             for (leader, requested) in by_leader {
                 let answer = async {
                     let broker = self.broker(leader).await?;
@@ -104,7 +126,7 @@ impl Cluster {
             }
             tokio::time::sleep(self.options().retry_backoff).await;
         }
-        Ok(found)
+        Ok((found, offline))
     }
 
     /// The offsets of `partitions` at `point`, without retries: each leader gets one request and
@@ -203,6 +225,11 @@ fn settle(
         }
     }
     Ok(again)
+}
+
+pub(crate) fn no_leader(partition: &TopicPartition) -> ClientFailure {
+    let message = Some(format!("{partition} has no leader"));
+    ClientFailure::Refused { code: ErrorCode::LeaderNotAvailable, message }
 }
 
 fn refused(partition: &TopicPartition, code: ErrorCode) -> ClientFailure {

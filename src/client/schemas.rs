@@ -56,7 +56,8 @@ impl Cluster {
         let topic_partition = TopicPartition::new(SCHEMAS, 0);
         let partitions = [topic_partition.clone()].into();
         let offset = async |point| {
-            let offsets = self.log_offsets(&partitions, point, false).await?;
+            let lookup = || self.log_offsets_of_all(&partitions, point);
+            let offsets = self.retry("the leader of _schemas", lookup).await?;
             Ok::<_, ClientFailure>(offsets.get(&topic_partition).copied().unwrap_or(Offset::ZERO))
         };
         Ok(offset(LogPoint::Start).await?..offset(LogPoint::End).await?)

@@ -11,6 +11,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use crate::consumer::{Consumer, Start};
+use crate::log_offsets::LogPoint;
 use crate::options::{ConsumerOptions, ProducerOptions};
 use crate::partitioner::partition_of_key;
 use crate::producer::{Delivery, Producer, ProducerRecord};
@@ -39,7 +40,9 @@ use ottla_protocol::messages::produce::{
 use ottla_protocol::{ApiKey, Message, Reader, Request, Writer};
 use ottla_record::{self as record, Batch};
 use ottla_types::clock::SystemClock;
-use ottla_types::{ErrorCode, LeaderEpoch, Offset, PartitionId, TopicName, TopicPartition};
+use ottla_types::{
+    ErrorCode, LeaderEpoch, Offset, PartitionId, TimestampMs, TopicName, TopicPartition,
+};
 
 const TOPIC: &str = "orders";
 /// No test takes a tenth of it.
@@ -596,5 +599,26 @@ async fn keyed_records_reach_new_partitions_after_metadata_max_age() {
     let key = key.into_iter().find(|key| partition_of_key(key, 2) == 1);
     let keyed = ProducerRecord { key, ..Default::default() };
     send_until_there_is_another_partition(options, &script, keyed).await;
+    script.end().await;
+}
+
+#[tokio::test]
+async fn offline_partition_does_not_pass_for_one_without_such_a_record() {
+    let script = Script::start(&[]).await;
+    let (cluster, partitions) = (script.cluster().await, [TopicPartition::new(TOPIC, 0)].into());
+    let point = LogPoint::At(TimestampMs(1));
+    assert_eq!(cluster.log_offsets_of_all(&partitions, point).await.unwrap().len(), 1);
+    script.state.lock().leader = -1;
+    let failure = cluster.log_offsets_of_all(&partitions, point).await.unwrap_err();
+    assert_eq!(failure.to_string(), "orders-0 has no leader (LEADER_NOT_AVAILABLE)");
+    script.end().await;
+}
+
+#[tokio::test]
+async fn schemas_without_a_leader_do_not_pass_for_an_empty_registry() {
+    let script = Script::start(&[]).await;
+    let options = ClusterOptions { api_timeout: Duration::from_millis(1), ..script.options() };
+    let failure = Cluster::connect(options).await.unwrap().span_of_schemas().await.unwrap_err();
+    assert_eq!(failure.code(), Some(ErrorCode::LeaderNotAvailable));
     script.end().await;
 }

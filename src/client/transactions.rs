@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::cluster::Cluster;
 use crate::error::ClientFailure;
 use crate::groups::KeyType;
+use crate::log_offsets::no_leader;
 use ottla_protocol::messages::describe_producers::{
     DescribeProducersRequest, DescribeProducersTopicRequest, DescribedProducer,
 };
@@ -206,9 +207,10 @@ impl Cluster {
             let requested = by_node.entry(node.unwrap_or(leader)).or_default();
             requested.extend(partitions.into_iter().map(|(partition, _)| partition));
         }
-        let no_leader = || ClientFailure::Unsupported("a partition without a leader");
-        let mut all: Producers =
-            missing.into_iter().map(|partition| (partition, Err(no_leader()))).collect();
+        let mut all: Producers = missing
+            .iter()
+            .map(|partition| (partition.clone(), Err(no_leader(partition))))
+            .collect();
         for (node, partitions) in by_node {
             let request = producers_request(&partitions);
             let what = format!("the producers on broker {node}");
@@ -228,8 +230,8 @@ impl Cluster {
         Ok(all)
     }
 
-    /// Finds the open transactions in `partitions`. Partitions that cannot be asked are left out.
-    pub async fn open_transactions(
+    /// The open transactions as the partitions know them.
+    async fn open_in_partitions(
         &self,
         partitions: &BTreeSet<TopicPartition>,
     ) -> Result<Vec<OpenTransaction>, ClientFailure> {
@@ -245,6 +247,15 @@ impl Cluster {
                 }
             }));
         }
+        Ok(open)
+    }
+
+    /// Finds the open transactions in `partitions`. Partitions that cannot be asked are left out.
+    pub async fn open_transactions(
+        &self,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> Result<Vec<OpenTransaction>, ClientFailure> {
+        let mut open = self.open_in_partitions(partitions).await?;
         let ids: BTreeSet<ProducerId> = open.iter().map(|it| it.producer_id).collect();
         let mut known = BTreeMap::new();
         for listed in self.transactions_of(&ids).await? {
@@ -256,6 +267,11 @@ impl Cluster {
             // A later transaction of the same producer does not include the partition.
             let found = found.filter(|(_, it)| it.partitions.contains(&transaction.partition));
             transaction.known = found.cloned();
+        }
+        if open.iter().any(|it| it.known.is_none()) {
+            // It may have ended before its coordinator was asked.
+            let still_open = self.open_in_partitions(partitions).await?;
+            open.retain(|it| it.known.is_some() || still_open.contains(it));
         }
         open.sort_by_key(|it| (it.partition.clone(), it.first_offset));
         Ok(open)

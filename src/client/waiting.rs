@@ -11,8 +11,8 @@ pub fn explain(open: &OpenTransaction, now: TimestampMs) -> String {
     let Some((id, described)) = known else {
         return format!(
             "{partition} waits at offset {first_offset} for a transaction of producer {producer_id} that no \
-             coordinator knows: end it with ottla transactions abort --topic {} --partition {} \
-             --start-offset {first_offset}",
+             coordinator knows: unless an ACL hides its transactional id, end it with ottla \
+             transactions abort --topic {} --partition {} --start-offset {first_offset}",
             partition.topic, partition.partition
         );
     };

@@ -116,3 +116,29 @@ fn transaction_is_not_called_hanging_because_an_acl_hides_it() {
     });
     assert_refused(&cluster, FIND_HANGING, "Describe on all transactional ids");
 }
+
+#[test]
+fn offline_partition_is_not_called_free_of_transactions() {
+    let mut cluster = Cluster::start(3, "");
+    run(&cluster, "topics --create --topic t --replica-assignment 3");
+    cluster.await_in_sync("t", 1);
+    cluster.kill(3);
+    cluster.await_brokers(2);
+    for line in [FIND_HANGING, "transactions waiting --topic t"] {
+        assert_refused(&cluster, line, "t-0 has no leader");
+    }
+}
+
+#[test]
+fn promotion_waits_for_a_group_whose_coordinator_is_offline_at_the_source() {
+    let (mut source, here) = (with_a_group(""), Cluster::start(1, ""));
+    let coordinator = source.leader("__consumer_offsets", 0);
+    source.kill(coordinator);
+    source.await_brokers(2);
+    let from = source.bootstrap();
+    run(&here, &format!("mirror start --from {from} --topic t --replication-factor 1"));
+    assert_refused(&here, "mirror promote --timeout 3", "__consumer_offsets-0 has no leader");
+    source.spawn(coordinator);
+    run(&here, "mirror promote");
+    assert_eq!(run(&here, "consumer-groups --list"), "billing\n");
+}

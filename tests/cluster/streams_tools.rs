@@ -197,6 +197,12 @@ fn stopped_streams_group_is_reset_and_deleted_with_only_its_own_topics() {
                 false,
                 "not part of the group",
             ),
+            // The manual's step after a restore, which covers repartition topics too.
+            (
+                "consumer-groups --reset-offsets --group app --all-topics --shift-by 0 --execute",
+                true,
+                "app words 0 2\n",
+            ),
             ("@ --describe", true, "app words 0 3\n"),
             (
                 &format!("{reset} --input-topic words --delete-internal-topic {REPARTITION}"),

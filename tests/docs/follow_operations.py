@@ -282,7 +282,7 @@ def copy_without_a_pause(here: Machines) -> None:
         here.start(node)
     here.await_health(*TRIO)
     here.run_until("ottla cluster cluster-id", cluster_id)
-    here.run(PAGE.line("ottla consumer-groups --reset-offsets"))
+    here.run(PAGE.block("ottla consumer-groups --reset-offsets"), "billing")
     here.run_until(TROUBLE.line("ottla transactions find-hanging"))
     produce(here, 401, 420)
     assert consume(here, 20, "--group billing") == list(range(401, 421))

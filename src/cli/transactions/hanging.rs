@@ -74,7 +74,11 @@ pub(super) async fn find(
         "LastTimestamp",
         "Duration(min)",
     ];
-    Ok(table(&header, &rows.collect::<Vec<_>>()))
+    let rows: Vec<_> = rows.collect();
+    if !rows.is_empty() {
+        eprintln!("WARN a running transaction is listed too if an ACL hides its transactional id");
+    }
+    Ok(table(&header, &rows))
 }
 
 async fn partitions(

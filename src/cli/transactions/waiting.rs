@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use anyhow::Context;
 use clap::Args;
 
 use ottla_client::Cluster;
@@ -40,6 +41,11 @@ pub(super) async fn explain(
     }
     let open = cluster.holding_back(&partitions).await?;
     if open.is_empty() {
+        for (partition, producers) in cluster.describe_producers(&partitions, None).await? {
+            producers.with_context(|| {
+                format!("cannot tell whether a transaction is open in {partition}")
+            })?;
+        }
         return Ok("Nobody waits: no transaction is open.\n".to_owned());
     }
     let lines = open.iter().map(|transaction| waiting::explain(transaction, now) + "\n");

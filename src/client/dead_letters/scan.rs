@@ -130,7 +130,7 @@ impl Scan {
         let partitions: BTreeSet<TopicPartition> =
             topic.partitions.keys().map(|it| TopicPartition::new(name.clone(), it.0)).collect();
         let from = selection.since.map_or(LogPoint::Start, LogPoint::At);
-        let starts = cluster.log_offsets(&partitions, from, false).await?;
+        let (starts, offline) = cluster.log_offsets_and_offline(&partitions, from, false).await?;
         let ends = cluster.log_offsets(&partitions, LogPoint::End, false).await?;
         let (mut spans, mut unreadable) = (VecDeque::new(), Vec::new());
         for log in &partitions {
@@ -138,7 +138,7 @@ impl Scan {
             match (starts.get(log), ends.get(log)) {
                 (Some(start), Some(end)) => spans.push_back((log.partition, within(*start..*end))),
                 // No letter is that young.
-                (None, Some(_)) if selection.since.is_some() => {}
+                (None, Some(_)) if selection.since.is_some() && !offline.contains(log) => {}
                 _ if within(Offset::ZERO..Offset(i64::MAX)).is_empty() => {}
                 _ => unreadable.push(log.partition),
             }

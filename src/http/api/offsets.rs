@@ -162,7 +162,7 @@ async fn plan(
     let ends = cluster.log_offsets(partitions, LogPoint::End, false).await?;
     let at_time = match to {
         Target::TimestampMs(time) => {
-            cluster.log_offsets(partitions, LogPoint::At(TimestampMs(time)), false).await?
+            cluster.log_offsets_of_all(partitions, LogPoint::At(TimestampMs(time))).await?
         }
         _ => BTreeMap::new(),
     };

@@ -25,7 +25,7 @@ export function readers(topic, signal) {
   });
   const waiting = h('div');
   fresh(['topics', topic, 'transactions'], {
-    signal, alert: h('div'), every: 5000,
+    signal, alert: waiting, every: 5000,
     show: (answer) => draw(waiting, answer.transactions.length > 0 && h('div.notice', null,
       h('strong', null, 'Readers of committed messages wait'),
       h('ul', null, answer.transactions.map((transaction) => h('li', null, transaction.explanation))))),

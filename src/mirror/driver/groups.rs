@@ -135,7 +135,7 @@ impl MirrorDriver {
         }
         let (image, id, is_last) = (self.metadata.image(), &mirror.cluster_id, last.is_some());
         let listed = match is_last {
-            true => source.groups_of_all_coordinators().await?,
+            true => source.groups_of_all_coordinators(id).await?,
             false => source.groups().await?,
         };
         self.recall_groups(mirror, groups).await;

@@ -172,10 +172,15 @@ impl SourceView {
     }
 
     /// Like [`SourceView::groups`], but fails while a coordinator is missing.
-    pub async fn groups_of_all_coordinators(&self) -> Result<Vec<AnyGroup>, String> {
+    pub async fn groups_of_all_coordinators(
+        &self,
+        cluster_id: &str,
+    ) -> Result<Vec<AnyGroup>, String> {
         let list = self.cluster.list_all_groups();
         let checked = self.cluster.list_from_all_coordinators(KeyType::Group, list);
-        Ok(within("its groups", checked).await?.entries)
+        let groups = within("its groups", checked).await?.entries;
+        check_cluster_id(cluster_id, self.cluster.metadata().cluster_id.as_deref())?;
+        Ok(groups)
     }
 
     /// Returns those of `partitions` in which no transaction is being committed.

@@ -142,7 +142,13 @@ pub(crate) async fn warn_of_open_transactions(
     cluster: &Cluster,
     partitions: &BTreeSet<TopicPartition>,
 ) {
-    let open = cluster.holding_back(partitions).await.unwrap_or_default();
+    let open = match cluster.holding_back(partitions).await {
+        Ok(open) => open,
+        Err(failure) if failure.code().is_some() => {
+            return eprintln!("WARN open transactions are not shown: {failure}");
+        }
+        Err(_) => return,
+    };
     let now = SystemClock::new().wall();
     for transaction in &open {
         eprintln!("With isolation.level=read_committed {}", waiting::explain(transaction, now));

@@ -199,7 +199,7 @@ async fn observe(
     let starts = cluster.log_offsets(partitions, LogPoint::Start, false).await?;
     let ends = cluster.log_offsets(partitions, LogPoint::End, false).await?;
     let at_time = match time_of(scenario, cluster.clock().wall()) {
-        Some(time) => cluster.log_offsets(partitions, LogPoint::At(time), false).await?,
+        Some(time) => cluster.log_offsets_of_all(partitions, LogPoint::At(time)).await?,
         None => BTreeMap::new(),
     };
     let known = |partition: &TopicPartition| Known {

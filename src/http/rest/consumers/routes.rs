@@ -362,9 +362,11 @@ impl Node {
             self.partition(topic_partition.topic.as_str(), topic_partition.partition.0)?;
         }
         let cluster = self.cluster()?;
-        let mut found = cluster.log_offsets(&partitions, point, false).await?;
-        let missing = partitions.into_iter().filter(|it| !found.contains_key(it)).collect();
-        found.extend(cluster.log_offsets(&missing, LogPoint::End, false).await?);
+        // The ends first: a record that arrives in between must not be skipped.
+        let mut found = cluster.log_offsets_of_all(&partitions, LogPoint::End).await?;
+        if point != LogPoint::End {
+            found.extend(cluster.log_offsets_of_all(&partitions, point).await?);
+        }
         let position = |offset| Committed { offset, leader_epoch: LeaderEpoch::NONE };
         Ok(found.into_iter().map(|(it, offset)| (it, position(offset))).collect())
     }
