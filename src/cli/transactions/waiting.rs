@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::Context;
+use anyhow::ensure;
 use clap::Args;
 
 use ottla_client::Cluster;
@@ -40,12 +40,13 @@ pub(super) async fn explain(
         );
     }
     let open = cluster.holding_back(&partitions).await?;
+    for (partition, producers) in cluster.describe_producers(&partitions, None).await? {
+        let Err(failure) = producers else { continue };
+        let doubt = format!("cannot tell whether a transaction is open in {partition}: {failure}");
+        ensure!(!open.is_empty(), doubt);
+        eprintln!("WARN {doubt}");
+    }
     if open.is_empty() {
-        for (partition, producers) in cluster.describe_producers(&partitions, None).await? {
-            producers.with_context(|| {
-                format!("cannot tell whether a transaction is open in {partition}")
-            })?;
-        }
         return Ok("Nobody waits: no transaction is open.\n".to_owned());
     }
     let lines = open.iter().map(|transaction| waiting::explain(transaction, now) + "\n");
