@@ -1,12 +1,12 @@
-//! Notices that the wall clock leaps ahead of the monotonic one. No comparison of nodes shows that if a node runs
+//! Notices that the wall clock leaps ahead of the uptime. No comparison of nodes shows that if a node runs
 //! alone, or if all follow one wrong time server.
 
 use std::time::Duration;
 
 use ottla_types::{Monotonic, TimestampMs};
 
-/// The smallest jump that is doubted. The monotonic clock stands still in a suspend, so a laptop's night is a jump too.
-const DOUBTED_MS: i64 = 24 * 3_600_000;
+/// The smallest jump that is doubted. A time service steps by less, and so does a virtual machine's migration.
+const DOUBTED_MS: u64 = 5 * 60_000;
 
 /// The time that an operator has to correct the clock. A jump that lasts so long is accepted.
 const DOUBTED_FOR: Duration = Duration::from_secs(24 * 3_600);
@@ -18,15 +18,21 @@ pub(super) struct JumpGuard {
 }
 
 impl JumpGuard {
-    /// Returns `time`, or during a doubt the time without the jump.
+    /// Returns `time`, or during a doubt the time without a jump ahead. A jump back is doubted too, so that its
+    /// correction is no jump ahead.
     pub fn check(&mut self, time: TimestampMs, now: Monotonic) -> TimestampMs {
         let accepted = *self.accepted.get_or_insert((time, now));
         let expected = carried_on(accepted, now);
-        if time.0.saturating_sub(expected.0) >= DOUBTED_MS && now.since(accepted.1) < DOUBTED_FOR {
-            return expected;
+        if time.0.abs_diff(expected.0) >= DOUBTED_MS && now.since(accepted.1) < DOUBTED_FOR {
+            return expected.min(time);
         }
-        self.accepted = Some((time, now));
+        self.accept(time, now);
         time
+    }
+
+    /// Takes `time` for right.
+    pub fn accept(&mut self, time: TimestampMs, now: Monotonic) {
+        self.accepted = Some((time, now));
     }
 }
 
@@ -40,10 +46,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn jump_of_a_day_counts_only_after_a_day() {
-        // In hours: the monotonic clock, the wall clock, and the time that counts.
+    fn jump_ahead_counts_only_after_a_day() {
+        // In hours: the uptime, the wall clock, and the time that counts.
         for (case, readings) in [
-            ("a night's suspend", [(0, 100, 100), (1, 124, 124), (2, 125, 125), (3, 126, 126)]),
+            ("a long suspend", [(0, 100, 100), (70, 170, 170), (71, 171, 171), (72, 172, 172)]),
+            ("a wrong time zone", [(0, 100, 100), (1, 102, 101), (2, 103, 102), (3, 103, 103)]),
+            ("back and forth", [(0, 100, 100), (1, 51, 51), (2, 52, 52), (3, 103, 103)]),
             ("a corrected jump", [(0, 100, 100), (1, 125, 101), (2, 900, 102), (3, 103, 103)]),
             ("a jump that lasts", [(0, 100, 100), (23, 900, 123), (24, 901, 901), (25, 902, 902)]),
             ("a late jump", [(0, 100, 100), (50, 150, 150), (51, 900, 151), (73, 922, 173)]),

@@ -2,6 +2,7 @@
 //! agree on. Leadership and sessions do not depend on it, but retention, the checks of timestamps, tokens and
 //! certificates do.
 
+use std::cmp::Reverse;
 use std::fmt;
 use std::sync::Weak;
 use std::time::Duration;
@@ -79,8 +80,8 @@ impl fmt::Display for ClockJump {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "the clock has jumped {} the elapsed time. Retention ignores a jump for its first 24 hours, or until this \
-             node restarts. Then it deletes records by the new time: if that is wrong, correct it first",
+            "the clock has jumped {} the elapsed time. Retention ignores a jump for its first 24 hours, or until most \
+             nodes have restarted. Then it deletes records by the new time: if that is wrong, correct it first",
             self.0
         )
     }
@@ -117,7 +118,7 @@ impl Controller {
         // The clocks are read under the lock, so that the guard sees them in order.
         let mut guard = self.jump_guard.lock();
         let wall = self.clock.wall();
-        let trusted = guard.check(wall, self.clock.monotonic());
+        let trusted = guard.check(wall, self.clock.uptime());
         let jump = ClockJump(AheadMs(wall.0.saturating_sub(trusted.0)));
         (trusted, (trusted < wall).then_some(jump))
     }
@@ -153,12 +154,16 @@ impl Controller {
             return Err(ErrorCode::NotController);
         }
         let (now, is_only_member) = (self.clock.monotonic(), self.is_only_member());
+        let (own, image) = (self.trusted_wall().0, self.metadata().image());
         let mut reported = self.reported_times.lock();
         reported.insert(node, (wall, now));
-        reported.insert(self.itself.node_id, (self.clock.wall(), now));
+        reported.insert(self.itself.node_id, (own, now));
         reported.retain(|_, (_, at)| now.since(*at) < MEMORY);
         let times = reported.values().map(|time| carried_on(*time, now)).collect();
-        Ok(reached_by_most(times).filter(|_| reported.len() > 1 || is_only_member))
+        // The first nodes that a new controller hears may be the few whose clocks are wrong.
+        let silent =
+            image.brokers.iter().filter(|(id, it)| !it.fenced && !reported.contains_key(id));
+        Ok(reached_by_most(times, silent.count()).filter(|_| reported.len() > 1 || is_only_member))
     }
 
     /// Compares the clocks for as long as the controller lives, and logs when they part, meet or jump.
@@ -201,12 +206,18 @@ impl Controller {
         alone_since: &mut Option<Monotonic>,
     ) -> Option<(TimestampMs, Monotonic)> {
         let node_id = self.itself.node_id;
-        let request = |_: Duration| PeerRequest::AgreeOnTime { node_id, wall: self.clock.wall() };
+        // Without a doubted jump: a node that restarts meanwhile must not find it confirmed.
+        let request =
+            |_: Duration| PeerRequest::AgreeOnTime { node_id, wall: self.trusted_wall().0 };
         let response = self.call_active(self.clock.monotonic().plus(PATIENCE), request).await;
         let now = self.clock.monotonic();
         match response {
             Ok(PeerResponse::AgreedTime(Ok(Some(agreed)))) => {
                 *alone_since = None;
+                // This node's clock was behind, and has been corrected. Or most nodes have accepted the jump.
+                if self.clock.wall().0.abs_diff(agreed.0) < WRONG_MS {
+                    self.jump_guard.lock().accept(agreed, self.clock.uptime());
+                }
                 Some((agreed, now))
             }
             Ok(PeerResponse::AgreedTime(Ok(None))) => {
@@ -232,10 +243,10 @@ impl Controller {
     }
 }
 
-/// Returns the latest time that more than half of the clocks have reached.
-fn reached_by_most(mut times: Vec<TimestampMs>) -> Option<TimestampMs> {
-    times.sort_unstable_by_key(|time| time.0);
-    times.get(times.len().checked_sub(1)? / 2).copied()
+/// Returns the latest time that more than half of the clocks are known to have reached. `silent` more are unknown.
+fn reached_by_most(mut times: Vec<TimestampMs>, silent: usize) -> Option<TimestampMs> {
+    times.sort_unstable_by_key(|time| Reverse(time.0));
+    times.get((times.len() + silent) / 2).copied()
 }
 
 #[cfg(test)]
@@ -251,7 +262,18 @@ mod tests {
             (vec![900, 900, 50, 51], 51),
         ] {
             let times = times.into_iter().map(TimestampMs).collect();
-            assert_eq!(reached_by_most(times), Some(TimestampMs(expected)));
+            assert_eq!(reached_by_most(times, 0), Some(TimestampMs(expected)));
+        }
+    }
+
+    #[test]
+    fn two_wrong_clocks_of_five_do_not_count_even_if_they_are_heard_first() {
+        for (times, expected) in
+            [(vec![900, 900], None), (vec![900, 900, 50], Some(50)), (vec![900; 3], Some(900))]
+        {
+            let silent = 5 - times.len();
+            let times = times.into_iter().map(TimestampMs).collect();
+            assert_eq!(reached_by_most(times, silent), expected.map(TimestampMs));
         }
     }
 

@@ -113,7 +113,7 @@ async fn retention_ignores_a_jump_of_the_only_nodes_clock() {
     let (mut cluster, clock) = (Cluster::new(1), skewed(0));
     cluster.clocks.insert(1, Arc::<Skewed>::clone(&clock));
     cluster.start_all().await;
-    for jump_ms in [0, 100 * TWO_HOURS_MS, 0] {
+    for jump_ms in [0, TWO_HOURS_MS, 100 * TWO_HOURS_MS, 0] {
         clock.1.store(jump_ms, Ordering::Relaxed);
         let ahead_ms = retention_ahead_ms(&cluster, 1).await;
         assert!(ahead_ms.abs() < 60_000, "after a jump of {jump_ms}: {ahead_ms}");

@@ -37,6 +37,10 @@ impl Clock for ClusterClock {
         self.own.wall()
     }
 
+    fn uptime(&self) -> Monotonic {
+        self.own.uptime()
+    }
+
     fn expiry_time(&self) -> Option<TimestampMs> {
         Some(self.controller()?.retention_time()).filter(|time| time.0 > 0)
     }

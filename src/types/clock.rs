@@ -74,6 +74,12 @@ pub trait Clock: Send + Sync + fmt::Debug + 'static {
     /// For timestamps that people and clients see. May jump.
     fn wall(&self) -> TimestampMs;
 
+    /// Like [`Self::monotonic`], but it goes on while the machine is suspended. So it tells a jump of the wall
+    /// clock from a laptop's night. Its readings have an origin of their own.
+    fn uptime(&self) -> Monotonic {
+        self.monotonic()
+    }
+
     /// The time by which data expires. A node's is earlier than [`Self::wall`] if that is ahead of the cluster's
     /// time, and none while that is unknown.
     fn expiry_time(&self) -> Option<TimestampMs> {
@@ -111,6 +117,15 @@ impl Clock for SystemClock {
             std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
         TimestampMs(i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX))
     }
+
+    fn uptime(&self) -> Monotonic {
+        #[cfg(target_os = "linux")]
+        let clock = rustix::time::ClockId::Boottime;
+        // On macOS this one counts sleep, and that of `Instant` does not.
+        #[cfg(not(target_os = "linux"))]
+        let clock = rustix::time::ClockId::Monotonic;
+        Monotonic(rustix::time::clock_gettime(clock).try_into().unwrap_or_default())
+    }
 }
 
 /// A clock that stands still until it is moved: for tests and simulation.
@@ -146,6 +161,15 @@ impl Clock for ManualClock {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn uptime_goes_on_while_the_monotonic_clock_stands_still() {
+        let clock = SystemClock::new();
+        let before = (clock.monotonic(), clock.uptime());
+        std::thread::sleep(Duration::from_millis(2));
+        assert_eq!(clock.monotonic(), before.0);
+        assert!(clock.uptime().since(before.1) >= Duration::from_millis(2));
+    }
 
     #[test]
     fn timestamps_are_shown_in_utc() {

@@ -111,7 +111,14 @@ impl World {
         World { controllers, controller_seams, broker, clocks, client }
     }
 
-    /// Sets the clocks, and restarts the broker so that it accepts the jump.
+    async fn restart_controllers(self) -> World {
+        for controller in self.controllers {
+            controller.stop().await;
+        }
+        World { controllers: start_controllers(&self.controller_seams).await, ..self }
+    }
+
+    /// Sets the clocks, and restarts the broker, which then knows of no jump.
     async fn restart_with_clocks(self, ahead_ms: [i64; 2]) -> World {
         self.set_clocks(ahead_ms).await;
         let seams = self.broker.seams.clone();
@@ -213,7 +220,8 @@ async fn tombstones_offsets_and_transactional_ids_outlive_one_wrong_clock() {
         world.write().await;
         let world = world.restart_with_clocks([0, after_ms]).await;
         assert_eq!(world.left().await, [true; 3], "from {before_ms} to {after_ms}");
-        let world = world.restart_with_clocks([MONTH_MS; 2]).await;
+        world.set_clocks([MONTH_MS; 2]).await;
+        let world = world.restart_controllers().await.restart_with_clocks([MONTH_MS; 2]).await;
         assert_eq!(world.left().await, [false; 3], "from {before_ms} to {after_ms}");
         world.stop().await;
     }
@@ -227,6 +235,20 @@ async fn nothing_expires_when_all_clocks_jump_ahead() {
     assert_eq!(world.left().await, [true; 3]);
     let reason = world.broker.server().health_probe().health().reason;
     assert!(reason.contains("the clock has jumped 30 days ahead"), "{reason}");
+    let world = world.restart_with_clocks([MONTH_MS; 2]).await;
+    assert_eq!(world.left().await, [true; 3], "after the restart of one node");
+    world.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn correction_of_a_clock_that_was_behind_is_accepted() {
+    let world = World::start(-MONTH_MS).await;
+    let controller = || world.broker.server().controller();
+    world.clocks[1].ahead_ms.store(0, Ordering::SeqCst);
+    assert!(controller().clock_jump().is_some());
+    world.set_clocks([0, 0]).await;
+    assert_eq!(controller().clock_jump(), None);
+    assert_eq!(controller().retention_time(), world.clocks[0].wall());
     world.stop().await;
 }
 
@@ -269,13 +291,13 @@ async fn controller_that_starts_with_its_clock_behind_does_not_set_the_timeline_
 async fn share_group_that_starts_by_duration_skips_nothing_for_a_wrong_clock() {
     let queue = Queue::start().await;
     queue.produce(&[("old", 0, 1)]).await;
-    queue.move_clock(2 * 3_600_000);
+    queue.move_clock(4 * 60_000);
     queue.produce(&[("recent", 0, 1)]).await;
     assert_eq!(queue.node.server().controller().retention_time().0, queue.now_ms());
     queue.move_clock(MONTH_MS);
     queue.produce(&[("after the jump", 0, 1)]).await;
 
-    queue.set("share.auto.offset.reset", "by_duration:PT1H").await;
+    queue.set("share.auto.offset.reset", "by_duration:PT3M").await;
     let topics = vec![DeleteShareGroupOffsetsRequestTopic { topic_name: TOPIC.into() }];
     let deletion = DeleteShareGroupOffsetsRequest { group_id: GROUP.into(), topics };
     assert_eq!(queue.admin.call(&deletion).await.unwrap().responses[0].error_code, 0);
