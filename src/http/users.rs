@@ -80,17 +80,13 @@ fn parts(path: &str) -> Option<Vec<String>> {
         .collect()
 }
 
-/// Returns the right that a Kafka client needs, where the console takes Describe or Alter on the cluster
-/// in its place.
+/// Returns the right that a Kafka client needs, where the console takes Alter on the cluster in its place.
+/// Whoever has that can create any ACL.
 fn granted_by_cluster(method: &Method, parts: &[String]) -> Option<Right> {
-    use Operation::{Alter, AlterConfigs, Delete, DescribeConfigs, Read, Write};
+    use Operation::{Alter, AlterConfigs, Delete, Read, Write};
     use ResourceType::{Cluster, Group, Topic};
     let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
     let (operation, resource_type, name) = match parts[..] {
-        ["api", "v1", "brokers", .., "configs"] if method.is_safe() => {
-            (DescribeConfigs, Cluster, Acl::CLUSTER)
-        }
-        ["api", "v1", "topics", _, "schemas"] if method.is_safe() => (Read, Topic, SCHEMAS),
         _ if method.is_safe() => return None,
         ["api", "v1", "topics", name] | ["api", "v1", "topics", name, "purge"] => {
             (Delete, Topic, name)
@@ -129,9 +125,14 @@ fn needs(method: &Method, path: &str, parts: &[String]) -> Vec<Right> {
         // An instance says only later which topics it reads. Its routes check each of them.
         ["consumers", id, ..] => vec![group(Operation::Read, id), topic(Operation::Read, Acl::ANY)],
         ["queues", id, name, ..] => vec![group(Operation::Read, id), topic(Operation::Read, name)],
+        ["api", "v1", "brokers", .., "configs"] if reads => {
+            vec![sees, cluster(Operation::DescribeConfigs)]
+        }
         // What the console shows of a topic, beside its place in the cluster.
-        ["api", "v1", "topics", name, _, ..] if reads => {
-            vec![sees, topic(Operation::Read, name), topic(Operation::Describe, name)]
+        ["api", "v1", "topics", name, what, ..] if reads => {
+            let own = [sees, topic(Operation::Read, name), topic(Operation::Describe, name)];
+            let schemas = (what == "schemas").then(|| topic(Operation::Read, SCHEMAS));
+            own.into_iter().chain(schemas).collect()
         }
         ["api", "v1", "topics" | "copies", name]
         | ["api", "v1", "plans", "topics", name]

@@ -153,6 +153,27 @@ async fn no_get_route_shows_a_name_that_is_denied() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn broker_configs_and_schemas_need_the_acls_of_a_kafka_client() {
+    let served = with_root().await;
+    post_as_root(&served, "topics", &json!({"name": "t"})).await;
+    let cluster = |operation| (operation, ResourceType::Cluster, Acl::CLUSTER);
+    let read = |topic| (Operation::Read, ResourceType::Topic, topic);
+    served.with_user("ada", &[cluster(Operation::Describe), read("t")]).await;
+    let paths = ["brokers/configs", "brokers/1/configs", "topics/t/schemas"];
+    let lacking =
+        ["DescribeConfigs on the Cluster"; 2].into_iter().chain(["Read on the Topic _schemas"]);
+    for (path, lacking) in paths.iter().zip(lacking) {
+        let (status, response) = get(&served, "ada", &format!("/api/v1/{path}")).await;
+        assert!(status == 403 && response.contains(lacking), "{path}: {status} {response}");
+    }
+    served.with_user("ada", &[cluster(Operation::DescribeConfigs), read("_schemas")]).await;
+    for path in paths {
+        assert_eq!(get(&served, "ada", &format!("/api/v1/{path}")).await.0, 200, "{path}");
+    }
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn describe_on_the_cluster_shows_no_topic_and_describe_on_a_topic_no_configs() {
     let served = with_root().await;
     post_as_root(&served, "topics", &json!({"name": "t"})).await;
