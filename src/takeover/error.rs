@@ -69,6 +69,13 @@ pub enum TakeoverError {
          Kafka 3.9 first, or mirror its topics into a new cluster with 'ottla mirror start'"
     )]
     SeveralWithZooKeeper(String),
+    #[error(
+        "these directories are from ZooKeeper's time, and their ACLs are not migrated: with \
+         allow.everyone.if.no.acl.found=true everybody could then use every topic. Start with \
+         false and with super.users, create the ACLs again with `ottla acls --add`, and only \
+         then set it back"
+    )]
+    OpenWithoutAcls,
     #[error(transparent)]
     Import(#[from] ImportError),
     #[error(

@@ -68,10 +68,14 @@ fn kafkas() -> MemoryDisk {
 }
 
 fn config() -> BrokerConfig {
+    config_with("")
+}
+
+fn config_with(more: &str) -> BrokerConfig {
     let text = "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@a:9093\n\
                 listeners=PLAINTEXT://a:9092,CONTROLLER://a:9093\n\
                 controller.listener.names=CONTROLLER\nlog.dirs=/one,/two\n";
-    BrokerConfig::load(text, &[], |_| None).unwrap()
+    BrokerConfig::load(&format!("{text}{more}"), &[], |_| None).unwrap()
 }
 
 fn seams(disk: &MemoryDisk) -> Seams {
@@ -248,6 +252,35 @@ fn single_broker_of_zookeepers_time_gets_topics_that_delete_nothing() {
     remove(&several, "/one/orders-1");
     let said = start(&several).unwrap_err().to_string();
     assert!(said.contains("no log of orders-1") && said.contains("KRaft"), "{said}");
+}
+
+#[test]
+fn zookeepers_broker_is_refused_if_its_lost_acls_would_leave_it_open() {
+    let disk = kafkas();
+    remove(&disk, "/one/__cluster_metadata-0");
+    put(&disk, META, format!("version=0\nbroker.id=1\n{CLUSTER}\n"));
+    let allowing_everyone = |is_allowed: bool| {
+        config_with(&format!(
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
+             super.users=User:ANONYMOUS\nallow.everyone.if.no.acl.found={is_allowed}\n"
+        ))
+    };
+    let before = all(&disk);
+    let refused = prepare(&allowing_everyone(true), &seams(&disk));
+    assert!(matches!(refused, Err(TakeoverError::OpenWithoutAcls)) && all(&disk) == before);
+    prepare(&allowing_everyone(false), &seams(&disk)).unwrap();
+}
+
+/// A `--finish` that was killed may have left its seal in the page cache.
+#[test]
+fn kafkas_files_are_deleted_only_after_a_sync_of_their_directory() {
+    let disk = joined();
+    let before = all(&disk);
+    disk.fail(Operation::Sync, 1);
+    assert!(crate::kafka_files::delete(&disk, Path::new("/one")).is_err());
+    assert!(all(&disk) == before);
+    crate::kafka_files::delete(&disk, Path::new("/one")).unwrap();
+    assert!(all(&disk) != before);
 }
 
 #[test]

@@ -52,6 +52,9 @@ pub(super) fn metadata<'a>(
     if let Some(sign) = sign_of_others(config, &topics) {
         return Err(TakeoverError::SeveralWithZooKeeper(sign));
     }
+    if config.security.access.as_ref().is_some_and(|access| access.allows_without_rules) {
+        return Err(TakeoverError::OpenWithoutAcls);
+    }
     let mut records = vec![MetadataRecord::ProducerIds {
         node_id: config.node_id,
         broker_epoch: BrokerEpoch::NONE,
