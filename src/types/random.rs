@@ -3,14 +3,19 @@
 use std::fmt;
 
 use parking_lot::Mutex;
-use rand::rngs::StdRng;
-use rand::{RngCore, SeedableRng};
+use rand::rngs::{OsRng, StdRng};
+use rand::{RngCore, SeedableRng, TryRngCore};
 use uuid::Uuid;
 
 /// A source of random numbers.
 pub trait Random: Send + Sync + fmt::Debug + 'static {
     /// 64 random bits.
     fn bits(&self) -> u64;
+
+    /// 64 random bits for an id. A clone of the process, as of a virtual machine, must draw others.
+    fn unique_bits(&self) -> u64 {
+        self.bits()
+    }
 }
 
 impl dyn Random {
@@ -18,7 +23,7 @@ impl dyn Random {
     /// would be taken for a flag. Kafka avoids those too.
     pub fn uuid(&self) -> Uuid {
         loop {
-            let wide = (u128::from(self.bits()) << 64) | u128::from(self.bits());
+            let wide = (u128::from(self.unique_bits()) << 64) | u128::from(self.unique_bits());
             let uuid = uuid::Builder::from_random_bytes(wide.to_be_bytes()).into_uuid();
             if uuid.as_bytes()[0] >> 2 != 62 {
                 return uuid;
@@ -54,6 +59,11 @@ pub struct SystemRandom;
 impl Random for SystemRandom {
     fn bits(&self) -> u64 {
         rand::rng().next_u64()
+    }
+
+    /// The state of the thread's generator is cloned with the memory. The kernel reseeds its own.
+    fn unique_bits(&self) -> u64 {
+        OsRng.try_next_u64().unwrap_or_else(|_| self.bits())
     }
 }
 
