@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::partition::{State, rules};
+use super::partition::{State, readable_end, rules};
 use super::partitions::SharePartitions;
 use crate::in_flight::{Crowding, MAX_HOLDING_KEYS, ShareQueue};
 use ottla_metadata::share_settings::ShareSettings;
@@ -49,9 +49,8 @@ impl SharePartitions {
     ) -> Result<DescribedSharePartition, ErrorCode> {
         let replica = self.context.replicas.partition(name)?;
         replica.leading_epoch()?;
-        let (high_watermark, stable) =
-            (replica.log().high_watermark(), replica.log().last_stable_offset());
-        let readable = if settings.read_committed { stable } else { high_watermark };
+        let log = replica.log();
+        let (high_watermark, readable) = (log.high_watermark(), readable_end(&log, settings));
         let ends = Ends { high_watermark, readable, stored_lag };
         let (group, topic_id) = (Arc::clone(group), replica.topic_id());
         let loaded = self.find(&SharePartitionKey { group, topic_id, partition: name.partition });

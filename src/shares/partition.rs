@@ -11,11 +11,12 @@ use tokio::sync::{Notify, oneshot};
 
 use super::notices::Notices;
 use crate::in_flight::{Acknowledgement, DeliveryRules, LogEnds, ShareError, ShareQueue};
+use ottla_log::Log;
 use ottla_metadata::share_settings::ShareSettings;
 use ottla_replication::Partition;
 use ottla_types::machine::Now;
 use ottla_types::share::{SharePartitionKey, StateEpoch};
-use ottla_types::{Clock, ErrorCode, LeaderEpoch, Monotonic};
+use ottla_types::{Clock, ErrorCode, LeaderEpoch, Monotonic, Offset};
 
 /// Requests that have given up waiting for a write are forgotten once so many wait.
 const PRUNE_FROM: usize = 64;
@@ -152,10 +153,7 @@ impl SharePartition {
 
     /// The offsets that bound what the group may read.
     pub(super) fn ends(&self, settings: &ShareSettings) -> LogEnds {
-        let readable = match settings.read_committed {
-            true => self.replica.log().last_stable_offset(),
-            false => self.replica.log().high_watermark(),
-        };
+        let readable = readable_end(&self.replica.log(), settings);
         LogEnds { readable, delays: self.replica.delays_end() }
     }
 
@@ -297,6 +295,11 @@ pub(super) fn nothing_held() -> ShareError {
     let message = "The member holds no records of this partition: their locks have expired, or the \
                    partition has a new leader.";
     ShareError::new(ErrorCode::InvalidRecordState, message)
+}
+
+/// The end of what a group with these settings may read.
+pub(super) fn readable_end(log: &Log, settings: &ShareSettings) -> Offset {
+    if settings.read_committed { log.last_stable_offset() } else { log.high_watermark() }
 }
 
 pub(super) fn rules(settings: &ShareSettings) -> DeliveryRules {

@@ -62,12 +62,8 @@ impl Balancer {
         let (mut plan, mut next) = (Plan::default(), self.clock.monotonic());
         loop {
             let pause = next.since(self.clock.monotonic());
-            tokio::select! {
-                biased;
-                changed = versions.changed() => if changed.is_err() {
-                    return;
-                },
-                () = tokio::time::sleep(pause) => {}
+            if let Ok(Err(_)) = tokio::time::timeout(pause, versions.changed()).await {
+                return;
             }
             // It looks at every change: a small move of its own is over before the next round.
             versions.borrow_and_update();

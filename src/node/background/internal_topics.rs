@@ -42,12 +42,8 @@ impl InternalTopics {
         let (mut next, mut logged) = (self.clock.monotonic(), None);
         loop {
             let pause = next.since(self.clock.monotonic());
-            tokio::select! {
-                biased;
-                changed = versions.changed() => if changed.is_err() {
-                    return;
-                },
-                () = tokio::time::sleep(pause) => {}
+            if let Ok(Err(_)) = tokio::time::timeout(pause, versions.changed()).await {
+                return;
             }
             // Every controller looks at every change, so that the next one knows what people did.
             versions.borrow_and_update();
