@@ -111,6 +111,8 @@ packages() {
 
 compose() {
   [ "$(grep '^ *image: ' docker-compose.yml | sort -u | wc -l)" -eq 3 ] || { echo 'docker-compose.yml: each service needs a tag of its own'; return 1; }
+  # With Windows' line ends the image's scripts would not start.
+  grep -qx '\* text=auto eol=lf' .gitattributes || { echo '.gitattributes: every checkout needs LF line ends'; return 1; }
   if ! docker info >/dev/null 2>&1; then
     ./tests/compose/build_stages.py || return
     if fetch docker-compose; then
