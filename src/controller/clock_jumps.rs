@@ -1,6 +1,7 @@
 //! Notices that the wall clock leaps ahead of the uptime. No comparison of nodes shows that if a node runs
 //! alone, or if all follow one wrong time server.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use ottla_types::{Monotonic, TimestampMs};
@@ -11,33 +12,47 @@ const DOUBTED_MS: u64 = 5 * 60_000;
 /// The time that an operator has to correct the clock. A jump that lasts so long is accepted.
 const DOUBTED_FOR: Duration = Duration::from_secs(24 * 3_600);
 
+/// Bounds the memory for a clock that keeps jumping. A further jump replaces the latest.
+const MOST_DOUBTED: usize = 100;
+
+/// A time, and when it was read.
+pub(super) type Reading = (TimestampMs, Monotonic);
+
 #[derive(Debug, Default)]
 pub(super) struct JumpGuard {
-    /// The last accepted time, and when it was read.
-    accepted: Option<(TimestampMs, Monotonic)>,
+    accepted: Option<Reading>,
+    /// The first reading after each jump since then. Each has its own day.
+    doubted: VecDeque<Reading>,
 }
 
 impl JumpGuard {
     /// Returns `time`, or during a doubt the time without a jump ahead. A jump back is doubted too, so that its
     /// correction is no jump ahead.
     pub fn check(&mut self, time: TimestampMs, now: Monotonic) -> TimestampMs {
-        let accepted = *self.accepted.get_or_insert((time, now));
-        let expected = carried_on(accepted, now);
-        if time.0.abs_diff(expected.0) >= DOUBTED_MS && now.since(accepted.1) < DOUBTED_FOR {
-            return expected.min(time);
+        while let Some(lasting) = self.doubted.pop_front_if(|it| now.since(it.1) >= DOUBTED_FOR) {
+            self.accepted = Some(lasting);
         }
-        self.accept(time, now);
-        time
+        let follows = |it: Reading| time.0.abs_diff(carried_on(it, now).0) < DOUBTED_MS;
+        let Some(accepted) = self.accepted.filter(|it| !follows(*it)) else {
+            self.accept(time, now);
+            return time;
+        };
+        if !self.doubted.back().is_some_and(|it| follows(*it)) {
+            self.doubted.truncate(MOST_DOUBTED - 1);
+            self.doubted.push_back((time, now));
+        }
+        carried_on(accepted, now).min(time)
     }
 
     /// Takes `time` for right.
     pub fn accept(&mut self, time: TimestampMs, now: Monotonic) {
         self.accepted = Some((time, now));
+        self.doubted.clear();
     }
 }
 
 /// Returns what a clock shows `now` that showed `time` at `at`. A jump since then does not count.
-pub(super) fn carried_on((time, at): (TimestampMs, Monotonic), now: Monotonic) -> TimestampMs {
+pub(super) fn carried_on((time, at): Reading, now: Monotonic) -> TimestampMs {
     TimestampMs(time.0.saturating_add_unsigned(now.millis().saturating_sub(at.millis())))
 }
 
@@ -53,7 +68,8 @@ mod tests {
             ("a wrong time zone", [(0, 100, 100), (1, 102, 101), (2, 103, 102), (3, 103, 103)]),
             ("back and forth", [(0, 100, 100), (1, 51, 51), (2, 52, 52), (3, 103, 103)]),
             ("a corrected jump", [(0, 100, 100), (1, 125, 101), (2, 900, 102), (3, 103, 103)]),
-            ("a jump that lasts", [(0, 100, 100), (23, 900, 123), (24, 901, 901), (25, 902, 902)]),
+            ("a jump that lasts", [(0, 100, 100), (1, 900, 101), (24, 923, 124), (25, 924, 924)]),
+            ("two jumps", [(0, 100, 100), (1, 102, 101), (23, 900, 123), (46, 923, 147)]),
             ("a late jump", [(0, 100, 100), (50, 150, 150), (51, 900, 151), (73, 922, 173)]),
             ("a wrong start", [(0, 900, 900), (1, 101, 101), (50, 150, 150), (51, 800, 151)]),
         ] {

@@ -2,7 +2,6 @@
 //! agree on. Leadership and sessions do not depend on it, but retention, the checks of timestamps, tokens and
 //! certificates do.
 
-use std::cmp::Reverse;
 use std::fmt;
 use std::sync::Weak;
 use std::time::Duration;
@@ -10,6 +9,7 @@ use std::time::Duration;
 use crate::clock_jumps::carried_on;
 use crate::handle::Controller;
 use crate::peer::message::{PeerRequest, PeerResponse};
+use crate::reported_times::MEMORY;
 use ottla_types::{ErrorCode, Monotonic, NodeId, TimestampMs};
 
 /// The time between two comparisons.
@@ -18,9 +18,6 @@ const INTERVAL: Duration = Duration::from_secs(10);
 /// The time limit for one comparison, and the pause after one that has failed. Half of it is the
 /// largest error of the result.
 const PATIENCE: Duration = Duration::from_secs(1);
-
-/// A node's time counts for so long after it was told. The active controller waits as long for a second clock.
-const MEMORY: Duration = Duration::from_secs(30);
 
 /// Clocks that differ by this much are reported.
 const WRONG_MS: u64 = 5_000;
@@ -155,15 +152,13 @@ impl Controller {
         }
         let (now, is_only_member) = (self.clock.monotonic(), self.is_only_member());
         let (own, image) = (self.trusted_wall().0, self.metadata().image());
+        let brokers = image.brokers.iter().filter(|(_, it)| !it.fenced).map(|(id, _)| *id);
         let mut reported = self.reported_times.lock();
-        reported.insert(node, (wall, now));
-        reported.insert(self.itself.node_id, (own, now));
-        reported.retain(|_, (_, at)| now.since(*at) < MEMORY);
-        let times = reported.values().map(|time| carried_on(*time, now)).collect();
-        // The first nodes that a new controller hears may be the few whose clocks are wrong.
-        let silent =
-            image.brokers.iter().filter(|(id, it)| !it.fenced && !reported.contains_key(id));
-        Ok(reached_by_most(times, silent.count()).filter(|_| reported.len() > 1 || is_only_member))
+        reported.note(node, wall, now);
+        reported.note(self.itself.node_id, own, now);
+        Ok(reported
+            .reached_by_most(brokers, now)
+            .filter(|_| reported.count() > 1 || is_only_member))
     }
 
     /// Compares the clocks for as long as the controller lives, and logs when they part, meet or jump.
@@ -215,7 +210,8 @@ impl Controller {
             Ok(PeerResponse::AgreedTime(Ok(Some(agreed)))) => {
                 *alone_since = None;
                 // This node's clock was behind, and has been corrected. Or most nodes have accepted the jump.
-                if self.clock.wall().0.abs_diff(agreed.0) < WRONG_MS {
+                if self.clock_jump().is_some() && self.clock.wall().0.abs_diff(agreed.0) < WRONG_MS
+                {
                     self.jump_guard.lock().accept(agreed, self.clock.uptime());
                 }
                 Some((agreed, now))
@@ -243,39 +239,9 @@ impl Controller {
     }
 }
 
-/// Returns the latest time that more than half of the clocks are known to have reached. `silent` more are unknown.
-fn reached_by_most(mut times: Vec<TimestampMs>, silent: usize) -> Option<TimestampMs> {
-    times.sort_unstable_by_key(|time| Reverse(time.0));
-    times.get((times.len() + silent) / 2).copied()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn one_wrong_clock_of_three_does_not_count_and_of_two_the_earlier_does() {
-        for (times, expected) in [
-            (vec![900, 50, 51], 51),
-            (vec![50, 1, 51], 50),
-            (vec![900, 50], 50),
-            (vec![900, 900, 50, 51], 51),
-        ] {
-            let times = times.into_iter().map(TimestampMs).collect();
-            assert_eq!(reached_by_most(times, 0), Some(TimestampMs(expected)));
-        }
-    }
-
-    #[test]
-    fn two_wrong_clocks_of_five_do_not_count_even_if_they_are_heard_first() {
-        for (times, expected) in
-            [(vec![900, 900], None), (vec![900, 900, 50], Some(50)), (vec![900; 3], Some(900))]
-        {
-            let silent = 5 - times.len();
-            let times = times.into_iter().map(TimestampMs).collect();
-            assert_eq!(reached_by_most(times, silent), expected.map(TimestampMs));
-        }
-    }
 
     #[test]
     fn clock_offsets_are_rounded_to_what_people_say() {

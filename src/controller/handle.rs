@@ -1,6 +1,5 @@
 //! The controller's interface to the rest of the broker.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -28,6 +27,7 @@ use crate::raft::lease::Lease;
 use crate::raft::network::PeerNetwork;
 use crate::raft::types::{MemberNode, Metrics, Raft, address};
 use crate::reach::Standing;
+use crate::reported_times::ReportedTimes;
 use crate::seeds::Seeds;
 use crate::suspects::Suspects;
 use crate::takeover::KafkaSource;
@@ -118,7 +118,7 @@ pub struct Controller {
     pub(super) agreed_time: Mutex<Option<(TimestampMs, Monotonic)>>,
     pub(super) jump_guard: Mutex<JumpGuard>,
     /// The times that other nodes have told this one as the active controller, and when.
-    pub(super) reported_times: Mutex<BTreeMap<NodeId, (TimestampMs, Monotonic)>>,
+    pub(super) reported_times: Mutex<ReportedTimes>,
     pub(super) failed: watch::Sender<Option<String>>,
     pub(super) stopping: watch::Sender<bool>,
     pub(super) tasks: Mutex<JoinSet<()>>,

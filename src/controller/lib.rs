@@ -19,7 +19,8 @@
 //! - `takeover`: a cluster begins with Kafka's metadata; `kafka_metadata`: what a node has of that
 //! - [`membership`]: the members that the leader accepts, and changes of the voters;
 //!   [`voter_notices`]: those changes in the timeline
-//! - [`clocks`]: whether this node's clock agrees with the active controller's; `clock_jumps`: whether it has jumped
+//! - [`clocks`]: whether this node's clock agrees with the active controller's; `clock_jumps`: whether it has jumped;
+//!   `reported_times`: the time that most nodes have reached
 //! - [`peer`]: the RPC between nodes; `service`: this node's answers
 //! - [`quorum_info`]: the quorum as DescribeQuorum shows it
 //! - [`tally`]: the counts of leader and ISR changes, by cause
@@ -141,6 +142,7 @@ pub mod pulse;
 pub mod quorum_info;
 pub mod raft;
 mod reach;
+mod reported_times;
 mod resigning;
 mod restored;
 mod seeds;

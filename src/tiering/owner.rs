@@ -293,7 +293,7 @@ impl Run {
         // It stays for one more interval: a listing may miss both a marker that comes and one that goes.
         let previous = self.latest.clone().filter(|_| is_needed);
         if is_needed {
-            let random = uuid_to_base64(parts.random.uuid());
+            let random = uuid_to_base64(parts.random.unique_uuid());
             let id = format!("{random}.{}.{}", markers.place, interval.as_millis());
             markers.write(parts, &id).await?;
             self.latest = Some(id);

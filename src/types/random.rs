@@ -12,7 +12,7 @@ pub trait Random: Send + Sync + fmt::Debug + 'static {
     /// 64 random bits.
     fn bits(&self) -> u64;
 
-    /// 64 random bits for an id. A clone of the process, as of a virtual machine, must draw others.
+    /// 64 random bits that a clone of the process, as in a cloned virtual machine, does not draw too.
     fn unique_bits(&self) -> u64 {
         self.bits()
     }
@@ -22,18 +22,27 @@ impl dyn Random {
     /// A random (version 4) UUID whose base64 form does not begin with `-`: on a command line it
     /// would be taken for a flag. Kafka avoids those too.
     pub fn uuid(&self) -> Uuid {
-        loop {
-            let wide = (u128::from(self.unique_bits()) << 64) | u128::from(self.unique_bits());
-            let uuid = uuid::Builder::from_random_bytes(wide.to_be_bytes()).into_uuid();
-            if uuid.as_bytes()[0] >> 2 != 62 {
-                return uuid;
-            }
-        }
+        draw_uuid(|| self.bits())
+    }
+
+    /// The same from [`Random::unique_bits`].
+    pub fn unique_uuid(&self) -> Uuid {
+        draw_uuid(|| self.unique_bits())
     }
 
     /// A number in `0..bound`; 0 if `bound` is 0.
     pub fn below(&self, bound: u64) -> u64 {
         if bound == 0 { 0 } else { self.bits() % bound }
+    }
+}
+
+fn draw_uuid(bits: impl Fn() -> u64) -> Uuid {
+    loop {
+        let wide = (u128::from(bits()) << 64) | u128::from(bits());
+        let uuid = uuid::Builder::from_random_bytes(wide.to_be_bytes()).into_uuid();
+        if uuid.as_bytes()[0] >> 2 != 62 {
+            return uuid;
+        }
     }
 }
 
