@@ -7,7 +7,7 @@ use std::time::Duration;
 use ottla_types::{Monotonic, TimestampMs};
 
 /// The smallest jump that is doubted. A time service steps by less, and so does a virtual machine's migration.
-const DOUBTED_MS: u64 = 5 * 60_000;
+const DOUBTED_MS: i64 = 5 * 60_000;
 
 /// The time that an operator has to correct the clock. A jump that lasts so long is accepted.
 const DOUBTED_FOR: Duration = Duration::from_secs(24 * 3_600);
@@ -26,22 +26,28 @@ pub(super) struct JumpGuard {
 }
 
 impl JumpGuard {
-    /// Returns `time`, or during a doubt the time without a jump ahead. A jump back is doubted too, so that its
-    /// correction is no jump ahead.
+    /// Returns `time`, or during a doubt the time without the jump. A jump back counts at once: it may correct a wrong
+    /// start, whose time must not vouch for a later jump.
     pub fn check(&mut self, time: TimestampMs, now: Monotonic) -> TimestampMs {
         while let Some(lasting) = self.doubted.pop_front_if(|it| now.since(it.1) >= DOUBTED_FOR) {
             self.accepted = Some(lasting);
         }
-        let follows = |it: Reading| time.0.abs_diff(carried_on(it, now).0) < DOUBTED_MS;
-        let Some(accepted) = self.accepted.filter(|it| !follows(*it)) else {
+        let has_jumped = |it: &Reading| time.0.saturating_sub(carried_on(*it, now).0) >= DOUBTED_MS;
+        // What has been taken back must not be accepted later.
+        while self
+            .doubted
+            .pop_back_if(|it| carried_on(*it, now).0.saturating_sub(time.0) >= DOUBTED_MS)
+            .is_some()
+        {}
+        let Some(accepted) = self.accepted.filter(has_jumped) else {
             self.accept(time, now);
             return time;
         };
-        if !self.doubted.back().is_some_and(|it| follows(*it)) {
+        if self.doubted.back().is_none_or(has_jumped) {
             self.doubted.truncate(MOST_DOUBTED - 1);
             self.doubted.push_back((time, now));
         }
-        carried_on(accepted, now).min(time)
+        carried_on(accepted, now)
     }
 
     /// Takes `time` for right.
@@ -66,7 +72,11 @@ mod tests {
         for (case, readings) in [
             ("a long suspend", [(0, 100, 100), (70, 170, 170), (71, 171, 171), (72, 172, 172)]),
             ("a wrong time zone", [(0, 100, 100), (1, 102, 101), (2, 103, 102), (3, 103, 103)]),
-            ("back and forth", [(0, 100, 100), (1, 51, 51), (2, 52, 52), (3, 103, 103)]),
+            (
+                "the same wrong time again",
+                [(0, 102, 102), (1, 101, 101), (2, 104, 102), (3, 105, 103)],
+            ),
+            ("partly taken back", [(0, 100, 100), (1, 900, 101), (2, 104, 102), (25, 924, 125)]),
             ("a corrected jump", [(0, 100, 100), (1, 125, 101), (2, 900, 102), (3, 103, 103)]),
             ("a jump that lasts", [(0, 100, 100), (1, 900, 101), (24, 923, 124), (25, 924, 924)]),
             ("two jumps", [(0, 100, 100), (1, 102, 101), (23, 900, 123), (46, 923, 147)]),

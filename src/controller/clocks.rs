@@ -23,9 +23,8 @@ const PATIENCE: Duration = Duration::from_secs(1);
 const WRONG_MS: u64 = 5_000;
 
 /// What a wrong clock does, and the mend.
-pub const WRONG_CLOCK_ADVICE: &str = "Retention, the checks of records' timestamps, tokens and \
-                                      certificates go by each node's own clock: check the time service \
-                                      (NTP) of the machine";
+pub const WRONG_CLOCK_ADVICE: &str = "Tokens, certificates and delayed records go by each node's own clock: \
+                                      check the time service (NTP) of the machine";
 
 /// How far a clock is ahead of another, in milliseconds; negative if it is behind. It is shown as
 /// `2 h 0 min behind`.

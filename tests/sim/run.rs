@@ -253,6 +253,7 @@ impl Run<'_> {
         }
         self.faults.end(&mut self.sim, &self.machines, &self.around);
         self.upgrade();
+        self.accept_clocks();
         self.around.trace.note("run", "nothing fails any more");
         self.queue.iter().for_each(Queue::begin_ending);
         self.tiers.iter_mut().for_each(Tiers::begin_ending);
@@ -353,16 +354,32 @@ impl Run<'_> {
 
     /// Gives every node the present build: nodes of the previous release may have been shut out.
     fn upgrade(&mut self) {
-        let due = self.around.trace.now() + RESTART;
-        for machine in &self.machines {
+        for machine in self.machines.clone() {
             if machine.upgrade() {
                 self.around.trace.note(&machine.name, "is upgraded");
-                machine.links.set_power(&machine.name, Power::ProcessDead);
-                machine.process_died();
-                machine.trace.quietly(|| self.sim.crash(machine.name.as_str()));
-                self.restarts.insert(machine.id, due);
+                self.restart(&machine);
             }
         }
+    }
+
+    /// Clocks that were behind have jumped ahead. If half of them have, retention waits for a day, or for the restarts
+    /// that the nodes ask for. Steady runs kill no process.
+    fn accept_clocks(&mut self) {
+        let mut doubting = self.machines.clone();
+        doubting.retain(|it| it.server().is_some_and(|it| it.controller().clock_jump().is_some()));
+        if doubting.len() * 2 >= self.machines.len() && !self.options.steady {
+            for machine in doubting {
+                self.around.trace.note(&machine.name, "is restarted to accept its clock");
+                self.restart(&machine);
+            }
+        }
+    }
+
+    fn restart(&mut self, machine: &Machine) {
+        machine.links.set_power(&machine.name, Power::ProcessDead);
+        machine.process_died();
+        machine.trace.quietly(|| self.sim.crash(machine.name.as_str()));
+        self.restarts.insert(machine.id, self.around.trace.now() + RESTART);
     }
 
     fn pass(&mut self, time: Duration) -> Result<(), String> {
@@ -422,7 +439,7 @@ impl Run<'_> {
     /// Restarts nodes that have stopped by themselves, as a service manager would.
     fn supervise(&mut self) {
         let now = self.around.trace.now();
-        for machine in &self.machines {
+        for machine in &self.machines.clone() {
             let is_meant = self.faults.is_down(machine.id)
                 || self.round_trips.as_ref().is_some_and(|trips| trips.looks_after(machine));
             if is_meant || self.sim.is_host_running(machine.name.as_str()) {
@@ -437,10 +454,7 @@ impl Run<'_> {
                 }
                 continue;
             }
-            machine.links.set_power(&machine.name, Power::ProcessDead);
-            machine.process_died();
-            machine.trace.quietly(|| self.sim.crash(machine.name.as_str()));
-            self.restarts.insert(machine.id, now + RESTART);
+            self.restart(machine);
         }
     }
 }

@@ -241,15 +241,6 @@ async fn nothing_expires_when_all_clocks_jump_ahead() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn all_clocks_that_go_back_and_return_have_not_jumped() {
-    let world = World::start(0).await;
-    world.set_clocks([-MONTH_MS; 2]).await;
-    world.set_clocks([0; 2]).await;
-    assert_eq!(world.broker.server().controller().retention_time(), world.clocks[0].wall());
-    world.stop().await;
-}
-
-#[tokio::test(start_paused = true)]
 async fn correction_of_a_clock_that_was_behind_is_accepted() {
     let world = World::start(-MONTH_MS).await;
     let controller = || world.broker.server().controller();
