@@ -31,8 +31,8 @@ pub fn waiting(
     .collect()
 }
 
-/// True if a log has a later epoch than the last ISR, and a replica that is being added is empty. The controller cannot
-/// tell that one from a last leader with a new disk (rule `eligible`).
+/// True if a log has a later epoch than the last ISR, and another log is empty. The controller cannot
+/// tell that one from a last leader that has lost its log (rule `eligible`).
 fn may_lack_its_last_leader(
     machines: &[Arc<Machine>],
     name: &TopicPartition,
@@ -43,7 +43,7 @@ fn may_lack_its_last_leader(
         server.replicas()?.partition(name).ok()?.log().latest_epoch()
     };
     let latest = |nodes: &[NodeId]| nodes.iter().filter_map(epoch).max();
-    partition.adding.iter().any(|node| epoch(node).is_none())
+    partition.replicas.iter().any(|node| epoch(node).is_none())
         && latest(&partition.replicas) > latest(&partition.last_known_elr)
 }
 
