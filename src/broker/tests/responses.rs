@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 
+use super::rights::rights;
 use super::world::*;
 use crate::StartError;
 use crate::start::directories;
@@ -15,6 +16,7 @@ use ottla_handlers::cluster::api_versions::ApiVersions;
 use ottla_handlers::cluster::describe_timeline::DescribeTimeline;
 use ottla_handlers::configuration::describe_configs::{ConfigView, DescribeConfigs};
 use ottla_handlers::configuration::list_config_resources::ListConfigResources;
+use ottla_handlers::dispatch::{Call, Handler, Outcome};
 use ottla_handlers::leaders::Leaders;
 use ottla_handlers::service::{KafkaService, NodeService};
 use ottla_handlers::topics::describe_topic_partitions::DescribeTopicPartitions;
@@ -38,6 +40,7 @@ use ottla_protocol::messages::describe_topic_partitions::{
 use ottla_protocol::messages::list_config_resources::ListConfigResourcesRequest;
 use ottla_protocol::messages::{fetch, produce};
 use ottla_protocol::own::describe_timeline::DescribeTimelineRequest;
+use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::clock::SystemClock;
 use ottla_types::{ErrorCode, NodeId, Offset, TimestampMs, TopicName};
 
@@ -150,6 +153,31 @@ async fn describe_timeline_pages_and_filters_events() {
         let response = ask(&handler, request.clone()).await;
         let ids: Vec<i64> = response.events.iter().map(|event| event.facts.id).collect();
         assert_eq!((ids, response.has_more), expected, "{request:?}");
+    }
+}
+
+#[tokio::test]
+async fn describe_timeline_hides_values_without_describe_configs() {
+    let mut image = Image::clone(&image(&[("t", &[1])]));
+    let occasion = Occasion {
+        at: TimestampMs(5),
+        controller: NodeId(1),
+        last_signs: Vec::new(),
+        asked_by: None,
+    };
+    let (key, value) = ("retention.ms".to_owned(), Some("987654".to_owned()));
+    let record = MetadataRecord::Config { resource: ConfigResource::Topic("t".into()), key, value };
+    image.apply_decided(&[record], Offset(1), &occasion, 1).unwrap();
+    let handler = Arc::new(DescribeTimeline { metadata: Arc::new(Still(Arc::new(image))) });
+    for (kind, expected) in [(ResourceType::Cluster, "(hidden)"), (ResourceType::Topic, "987654")] {
+        let rights = Some(rights(&[(Operation::DescribeConfigs, kind)], &[]));
+        let call = Call { context: context(), version: 0, request: Default::default(), rights };
+        let Outcome::Now(response) = Arc::clone(&handler).handle(call).await else {
+            panic!("no response")
+        };
+        let event = &response.events[0];
+        assert!(event.sentence.ends_with(expected), "{event:?}");
+        assert_eq!(event.facts.to_value.as_deref(), Some(expected));
     }
 }
 

@@ -12,6 +12,7 @@ use ottla_protocol::Estimate;
 use ottla_protocol::own::describe_timeline::{
     DescribeTimelineRequest, DescribeTimelineResponse, DescribedEvent, TimelineEvent,
 };
+use ottla_security::acl::Operation;
 
 /// No answer has more events, whatever the request's limit.
 const MOST_EVENTS: usize = 1_000;
@@ -41,7 +42,13 @@ impl Handler for DescribeTimeline {
             in_bursts,
             limit: usize::try_from(limit).unwrap_or(0).min(MOST_EVENTS),
         });
+        let may_describe_configs = |resource_type, name: &str| {
+            call.rights
+                .as_ref()
+                .is_none_or(|it| it.sees(Operation::DescribeConfigs, resource_type, name))
+        };
         let events = events.iter().map(|event| {
+            let event = event.redacted(may_describe_configs);
             let burst = event.collapsed_burst().filter(|_| in_bursts).map(Burst::to_facts);
             let facts = match burst {
                 None => event.to_facts(),

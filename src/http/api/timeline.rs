@@ -15,6 +15,7 @@ use crate::node::Node;
 use crate::rights::UserRights;
 use crate::visible::Visible;
 use ottla_metadata::timeline::{Event, TimelineQuery};
+use ottla_security::acl::Operation;
 use ottla_types::watch;
 
 const DEFAULT_LIMIT: usize = 200;
@@ -67,6 +68,8 @@ pub(super) struct EventView {
 impl EventView {
     /// None if the user may not see what it is about.
     fn of(event: &Event, in_bursts: bool, visible: &Visible) -> Option<EventView> {
+        let event =
+            event.redacted(|kind, name| visible.allows(Operation::DescribeConfigs, kind, name));
         let topic = event.topic().filter(|_| !in_bursts || event.collapsed_burst().is_none());
         let sentence = event.sentence(in_bursts);
         let is_shown = event.topic().is_none_or(|it| visible.topic(it)) && visible.text(&sentence);

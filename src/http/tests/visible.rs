@@ -174,6 +174,37 @@ async fn broker_configs_and_schemas_need_the_acls_of_a_kafka_client() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn timeline_shows_values_only_with_describe_configs_on_their_resource() {
+    let served = with_root().await;
+    post_as_root(&served, "topics", &json!({"name": "t"})).await;
+    let root = format!(
+        "{}X-Ottla-Console: 1\r\nContent-Type: application/json\r\n",
+        signed_in("root", "secret")
+    );
+    for (whose, change) in [
+        ("brokers", json!({"set": {"max.connections": "765432"}})),
+        ("topics/t", json!({"set": {"retention.ms": "987654"}})),
+    ] {
+        let request = format!("PATCH /api/v1/{whose}/configs");
+        assert_eq!(served.send(&request, &root, &change.to_string()).await.0, 200);
+    }
+    let (cluster, topic) = ((ResourceType::Cluster, Acl::CLUSTER), (ResourceType::Topic, "t"));
+    served.with_user("ada", &[(Operation::Describe, cluster.0, cluster.1)]).await;
+    for (operation, (kind, name), expected) in [
+        (Operation::Describe, topic, ["(hidden)", "(hidden)"]),
+        (Operation::DescribeConfigs, topic, ["(hidden)", "987654"]),
+        (Operation::DescribeConfigs, cluster, ["765432", "987654"]),
+    ] {
+        served.with_user("ada", &[(operation, kind, name)]).await;
+        let (_, shown) = get(&served, "ada", "/api/v1/timeline").await;
+        for (key, value) in ["max.connections", "retention.ms"].iter().zip(expected) {
+            assert!(shown.contains(&format!("{key} default → {value}")), "{key} {value}: {shown}");
+        }
+    }
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn describe_on_the_cluster_shows_no_topic_and_describe_on_a_topic_no_configs() {
     let served = with_root().await;
     post_as_root(&served, "topics", &json!({"name": "t"})).await;

@@ -7,7 +7,7 @@
 //! - `observe`: finds the events in an entry's records; `burst`: joins the many like changes of one
 //!   client
 //! - `keep`: drops old events
-//! - `query`: queries, and the present leaders of a topic
+//! - `query`: queries, and the present leaders of a topic; `redact`: what a user may see of an event
 //! - `stored`: the form of events in snapshots and in the protocol
 //!
 //! # From an entry to its events
@@ -38,6 +38,7 @@ mod kept_tests;
 mod mirror;
 mod observe;
 mod query;
+mod redact;
 #[cfg(test)]
 mod released_tests;
 mod sentence;

@@ -24,7 +24,7 @@ const LONGEST_TEXT: usize = 200;
 const LONGEST_OF_MIRROR: usize = 600;
 
 /// The text in the place of a secret value.
-const HIDDEN: &str = "(hidden)";
+pub(super) const HIDDEN: &str = "(hidden)";
 
 /// An event without its time and controller.
 #[derive(Debug)]
