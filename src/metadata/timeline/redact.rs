@@ -25,7 +25,8 @@ impl Event {
             Fact::Config { .. } | Fact::Access { .. } => (ResourceType::Cluster, Acl::CLUSTER),
             _ => return Cow::Borrowed(self),
         };
-        if may_describe_configs(resource_type, name) {
+        // A group's id may be stored shortened, and then misses the ACLs that deny it.
+        if !name.contains(['…', '\u{fffd}']) && may_describe_configs(resource_type, name) {
             return Cow::Borrowed(self);
         }
         let mut event = self.clone();
@@ -60,6 +61,24 @@ fn hide_quota(text: &mut String) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn configs_of_a_group_whose_id_is_shortened_are_always_hidden() {
+        for (id, expected) in [("g", "7"), ("g…", HIDDEN), ("g\u{fffd}", HIDDEN)] {
+            let (resource, to) = (ConfigResource::Group(id.to_owned()), Some("7".to_owned()));
+            let event = Event {
+                id: 1,
+                at: ottla_types::TimestampMs(0),
+                cause: None,
+                since: None,
+                asked_by: None,
+                fact: Fact::Config { resource, key: "key".to_owned(), from: None, to },
+                touched: Vec::new(),
+                burst: InBurst::No,
+            };
+            assert!(event.redacted(|_, _| true).to_string().ends_with(expected), "{id}");
+        }
+    }
 
     #[test]
     fn only_the_limits_of_quotas_are_hidden() {
