@@ -85,6 +85,11 @@ public class ShareConsumerTest {
             queue.send(2);
             Brokers.same(queue.next(worker).stream().map(record -> record.key() + ": " + record.value()).toList(),
                 List.of("key 0: value 0", "key 1: value 1"), "the first records");
+            // The client sends the acknowledgements with its next fetch. If one is under way, that needs a further poll.
+            Brokers.until(() -> {
+                Brokers.same(worker.poll(Queue.POLL).count(), 0, "the records of further polls");
+                return queue.offsets();
+            }, now -> now != null && now.lag().orElse(-1L) == 0, "polls accept the first records");
             queue.send(1);
             Brokers.same(Queue.deliveries(queue.next(worker)), List.of("2#1"), "the next poll");
             queue.lags(1);
