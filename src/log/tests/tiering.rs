@@ -506,6 +506,45 @@ fn rule_sequences_a_truncation_keeps_the_producers_of_removed_segments() {
 }
 
 #[test]
+fn rule_sequences_a_lost_abort_marker_brings_back_the_epoch_and_the_remote_batch() {
+    for loses_file in [false, true] {
+        let world = World::new();
+        let (directory, log) = one_log(&world);
+        log.set_config(tiered());
+        let append = |records, origin| log.append_as_leader(records, EPOCH, origin).unwrap();
+        let (id, epoch) = (ProducerId(1), ProducerEpoch(3));
+        let builder = BatchBuilder::new(Offset::ZERO).producer(id, epoch, 0).transactional();
+        append(fill(builder, 2), AppendOrigin::Transaction(log.begin_verification(id, epoch)));
+        for _ in 0..20 {
+            append(batch(4), AppendOrigin::Client);
+        }
+        let marker = EndTransactionMarker { committed: false, coordinator_epoch: LeaderEpoch(0) };
+        let marker = marker.batch(START, id, ProducerEpoch(4)).unwrap();
+        append(marker, AppendOrigin::Coordinator);
+        log.set_high_watermark(Offset(83));
+        // In two steps: the second has only what the first has kept.
+        assert!(offload(&log, 35) > 0 && offload(&log, 65) > 0);
+        let local_start = log.local_log_start_offset();
+
+        let (_directory, log) = if loses_file {
+            settle(&directory, &log);
+            let path = log.segments.load()[0].path().to_owned();
+            let world = world.kill();
+            world.disk.remove_file(&path).unwrap();
+            reopen(&world, false)
+        } else {
+            log.truncate_to_blocking(local_start).unwrap();
+            (directory, log)
+        };
+        assert_eq!(log.log_end_offset(), local_start);
+        let [(_, state)] = &log.producer_states()[..] else { panic!("one producer wrote") };
+        let last = state.batches.back().map(|batch| batch.base_offset);
+        let open = state.transaction_start;
+        assert_eq!((state.epoch, last, open), (epoch, Some(Offset(0)), Some(Offset(0))));
+    }
+}
+
+#[test]
 fn rule_sequences_a_truncation_among_the_remote_records_keeps_the_producers_that_it_knows() {
     let (_directory, log) = one_log(&World::new());
     log.set_config(tiered());

@@ -10,6 +10,7 @@ use crate::error::{ReadError, StorageError};
 use crate::known::producers::{ProducerState, Producers};
 use crate::object::footer::ObjectProducer;
 use crate::partition_log::Log;
+use crate::segment::ReadMode;
 use crate::stored::format::{from_checked_bytes, to_checked_bytes};
 use crate::stored::{producer_entry, producer_state};
 use ottla_storage::Disk;
@@ -55,6 +56,15 @@ pub(crate) fn add_earlier_producers(
     }
 }
 
+/// Takes out the states that a marker has left, for the producers whose transactions count as `is_open`. Such a state has
+/// the next epoch and no batch. So it comes from behind the offset in question, and is used only if nothing else is known.
+pub(crate) fn split_off_ended(
+    states: &mut ProducerStates,
+    is_open: impl Fn(ProducerId) -> bool,
+) -> ProducerStates {
+    states.extract_if(.., |id, state| state.batches.is_empty() && is_open(*id)).collect()
+}
+
 impl Log {
     /// The base offset of the first segment. The local start may lie behind it.
     pub(crate) fn first_base_offset(&self) -> Offset {
@@ -82,10 +92,17 @@ impl Log {
         let committed = self.high_watermark().max(base);
         let mut known = self.writer.lock().producers.states().clone();
         known.retain(|_, state| state.first_offset < base);
+        // Without the list, the state behind a marker is kept.
+        let aborted = self.aborted_transactions(ReadMode::Blocking, base.plus(-1), base);
+        let aborted = aborted.unwrap_or_default();
+        let ended = split_off_ended(&mut known, |id| {
+            aborted.iter().any(|it| it.producer_id == id && it.last_offset >= base)
+        });
         let mut below = Producers::default();
         below.add_earlier(&known, base);
         // A truncation may take all that is remembered of these.
         known.retain(|_, it| it.batches.front().is_some_and(|it| it.last_offset >= committed));
+        known.extend(ended.clone());
         match self.read_last_batches(known, base, committed) {
             Ok(read) => below.add_earlier(&read, base),
             // A segment that cannot be read must not keep retention from removing it.
@@ -93,6 +110,7 @@ impl Log {
                 tracing::warn!(log = %self.topic_partition, %error, "not all producers of deleted segments are kept");
             }
         }
+        below.add_earlier(&ended, base);
         below.states().clone()
     }
 

@@ -14,7 +14,7 @@ use crate::known::transactions::Transactions;
 use crate::partition_log::Log;
 use crate::segment::scan::{Headers, Located};
 use crate::segment::{ReadMode, Segment};
-use crate::trim::earlier_producers::add_earlier_producers;
+use crate::trim::earlier_producers::{add_earlier_producers, split_off_ended};
 use ottla_storage::Disk;
 use ottla_types::{Offset, TimestampMs, TopicPartition};
 
@@ -49,7 +49,7 @@ impl LogFiles<'_> {
         producers: &mut Producers,
         transactions: &mut Transactions,
     ) -> Result<(), ReadError> {
-        let before = producers.states().clone();
+        let mut before = producers.states().clone();
         let mut open = transactions.open_at(log_end);
         // The producer of an aborted transaction may be forgotten: it has expired, or it was a mirror's source's.
         let enough = producers.truncate_end(log_end) && open.is_empty();
@@ -72,8 +72,10 @@ impl LogFiles<'_> {
             }
             producers.correct_by(&before, log_end);
             // The segments do not show the batches that are deleted, or only in remote storage.
+            let ended = split_off_ended(&mut before, |id| open.contains_key(&id));
             producers.add_earlier(&before, log_end);
             self.add_earlier_producers(producers);
+            producers.add_earlier(&ended, log_end);
             producers.set_open_transactions(&open, self.now);
         }
         transactions.truncate_end(log_end);
