@@ -8,9 +8,12 @@ use std::time::Duration;
 use ottla_broker::metrics::Names;
 use ottla_log::Log;
 use ottla_metadata::Image;
+use ottla_net::HostPort;
 use ottla_protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
 use ottla_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use ottla_storage::Disk;
+use ottla_types::ErrorCode;
+use ottla_types::random::mix;
 use parking_lot::Mutex;
 use turmoil::Sim;
 
@@ -29,13 +32,16 @@ const PATIENCE: Duration = Duration::from_secs(150);
 
 const AGAIN: Duration = Duration::from_millis(200);
 
+/// One of so many runs waits for that expiry, which takes ten times as long as the rest of the run.
+const AWAITS_EXPIRY: u64 = 32;
+
 pub struct Leaks {
     around: Surroundings,
     since: Duration,
     /// The logs that were open, each with its machine and its partition.
     logs: Vec<(String, Weak<Log>)>,
-    /// A machine that has share sessions, as far as is known.
-    with_sessions: Arc<Mutex<Option<String>>>,
+    /// Names a session that is left, as far as is known.
+    sessions_left: Arc<Mutex<Option<String>>>,
 }
 
 fn is_internal(name: &str) -> bool {
@@ -58,11 +64,12 @@ impl Leaks {
                 }
             }
         }
-        let with_sessions = Arc::new(Mutex::new(Some("any node".to_owned())));
+        let sessions_left =
+            Arc::new(Mutex::new(Some("sessions are not looked for yet".to_owned())));
         let there = Surroundings { machine: MACHINE.to_owned(), ..around.clone() };
-        sim.client(MACHINE, delete_all(there, machines.to_vec(), Arc::clone(&with_sessions)));
+        sim.client(MACHINE, delete_all(there, machines.to_vec(), Arc::clone(&sessions_left)));
         around.trace.note("run", "the clients vanish, and all topics are deleted");
-        Leaks { around: around.clone(), since: around.trace.now(), logs, with_sessions }
+        Leaks { around: around.clone(), since: around.trace.now(), logs, sessions_left }
     }
 
     /// True once nothing is left.
@@ -95,8 +102,8 @@ impl Leaks {
                 return Err(format!("{} still has a connection to {client}", machine.name));
             }
         }
-        if let Some(name) = &*self.with_sessions.lock() {
-            return Err(format!("{name} has share sessions"));
+        if let Some(what) = &*self.sessions_left.lock() {
+            return Err(what.clone());
         }
         let object = tiers.and_then(Tiers::any_object);
         object.map_or(Ok(()), |key| Err(format!("{key} is in the bucket")))
@@ -142,26 +149,35 @@ fn check_disk(machine: &Machine, image: &Image) -> Result<(), String> {
     Ok(())
 }
 
-/// Opens a fetch session for each partition of the clients' topic. Returns their client, which is never used again.
-async fn abandon_sessions(around: &Surroundings) -> Client {
-    let mut client = around.client("deserter");
+/// Opens a fetch session for each partition of the clients' topic. Returns them with their client, which is never used again.
+async fn abandon_sessions(around: &Surroundings) -> (Client, Vec<(HostPort, i32)>) {
+    let (mut client, mut sessions) = (around.client("deserter"), Vec::new());
     for partition in 0..around.plan.partitions {
         let Some((topic_id, leader)) = client.leader(TOPIC, partition).await else { continue };
         let partitions = vec![FetchPartition { partition, ..Default::default() }];
         let topics = vec![FetchTopic { topic_id, partitions, ..Default::default() }];
-        _ = client
-            .ask(&leader, &FetchRequest { session_epoch: 0, topics, ..Default::default() })
-            .await;
+        let request = FetchRequest { session_epoch: 0, topics, ..Default::default() };
+        let session = client.ask(&leader, &request).await.map_or(0, |it| it.session_id);
+        sessions.extend((session != 0).then_some((leader, session)));
     }
-    client
+    (client, sessions)
+}
+
+/// A fetch with a wrong epoch tells that, and does not count as a use.
+async fn has_expired(client: &mut Client, (leader, session_id): &(HostPort, i32)) -> bool {
+    let request = FetchRequest { session_id: *session_id, session_epoch: 99, ..Default::default() };
+    let response = client.ask(leader, &request).await;
+    response.is_ok_and(|it| it.error_code == ErrorCode::FetchSessionIdNotFound.code())
 }
 
 async fn delete_all(
     around: Surroundings,
     machines: Vec<Arc<Machine>>,
-    with_sessions: Arc<Mutex<Option<String>>>,
+    sessions_left: Arc<Mutex<Option<String>>>,
 ) -> turmoil::Result {
-    let (mut client, _deserter) = (around.client("sweeper"), abandon_sessions(&around).await);
+    let mut client = around.client("sweeper");
+    let (_deserter, mut abandoned) = abandon_sessions(&around).await;
+    abandoned.retain(|_| mix(around.seed ^ 0x1eac).is_multiple_of(AWAITS_EXPIRY));
     loop {
         let names = ending::newest_image(&machines).map(|it| topics(&it)).unwrap_or_default();
         if !names.is_empty() {
@@ -172,16 +188,24 @@ async fn delete_all(
             // The metadata tells whether that was done.
             _ = client.ask(&client.any(), &request).await;
         }
-        let mut found = None;
-        for machine in machines.iter().filter(|_| with_sessions.lock().is_some()) {
+        if let Some(session) = abandoned.last()
+            && has_expired(&mut client, session).await
+        {
+            abandoned.pop();
+        }
+        let mut found = abandoned.last().map(|(leader, _)| format!("{leader} has a fetch session"));
+        let asks = found.is_none() && sessions_left.lock().is_some();
+        for machine in machines.iter().filter(|_| asks) {
             let Some(probe) = machine.server().map(|server| server.metrics_probe()) else {
                 continue;
             };
             let page = probe.scrape(Names::Own).await?;
             let sessions = page.lines().find_map(|line| line.strip_prefix("ottla_share_sessions "));
-            found = found.or(sessions.filter(|count| *count != "0").map(|_| machine.name.clone()));
+            found = found.or(sessions
+                .filter(|count| *count != "0")
+                .map(|_| format!("{} has share sessions", machine.name)));
         }
-        *with_sessions.lock() = found;
+        *sessions_left.lock() = found;
         tokio::time::sleep(AGAIN).await;
     }
 }

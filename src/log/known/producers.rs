@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use ottla_types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
+use ottla_types::{Offset, ProducerEpoch, ProducerId, TimestampMs, head_start};
 
 /// Number of batches that are remembered of a producer; a client has at most this many in flight.
 pub const BATCHES_KEPT: usize = 5;
@@ -210,24 +210,24 @@ impl Producers {
     /// Checks whether a client's batch is next in order, a repetition, or to be refused.
     pub fn check(&self, append: &ProducerAppend) -> Result<Sequence, ProducerError> {
         let ProducerAppend { producer_id, producer_epoch, batch, .. } = *append;
-        let out_of_order = |expected| {
-            Err(ProducerError::OutOfOrder { producer_id, got: batch.base_sequence, expected })
+        let follows = |expected| match batch.base_sequence == expected {
+            true => Ok(Sequence::Next),
+            false => {
+                Err(ProducerError::OutOfOrder { producer_id, got: batch.base_sequence, expected })
+            }
         };
+        let first = head_start::first_sequence();
         let Some(state) = self.states.get(&producer_id) else {
             let forgotten =
                 self.forgotten.incomplete || self.forgotten.highest >= Some(producer_id);
-            return if batch.base_sequence == 0 || forgotten {
-                Ok(Sequence::Next)
-            } else {
-                out_of_order(0)
-            };
+            return if forgotten { Ok(Sequence::Next) } else { follows(first) };
         };
         if producer_epoch < state.epoch {
             let current = state.epoch;
             return Err(ProducerError::StaleEpoch { producer_id, got: producer_epoch, current });
         }
         if producer_epoch > state.epoch {
-            return if batch.base_sequence == 0 { Ok(Sequence::Next) } else { out_of_order(0) };
+            return follows(first);
         }
         let repeated = state.batches.iter().find(|known| {
             known.base_sequence == batch.base_sequence && known.last_sequence == batch.last_sequence
@@ -237,10 +237,9 @@ impl Producers {
         }
         let Some(last) = state.batches.back() else {
             // Only a marker was seen with this epoch.
-            return if batch.base_sequence == 0 { Ok(Sequence::Next) } else { out_of_order(0) };
+            return follows(first);
         };
-        let expected = sequence_after(last.last_sequence, 1);
-        if batch.base_sequence == expected { Ok(Sequence::Next) } else { out_of_order(expected) }
+        follows(sequence_after(last.last_sequence, 1))
     }
 
     /// True if the producer has a transaction open here, in this epoch.

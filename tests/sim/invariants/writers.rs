@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use ottla_log::Log;
 use ottla_record::BatchHeader;
-use ottla_types::{Offset, ProducerEpoch, ProducerId};
+use ottla_types::{Offset, ProducerEpoch, ProducerId, head_start};
 
 /// The part of a batch that concerns its producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,7 +22,7 @@ impl Written {
     pub fn by(header: &BatchHeader) -> Option<Written> {
         let (producer, epoch, first) =
             (header.producer_id, header.producer_epoch, header.base_sequence);
-        let next = first + header.last_offset_delta + 1;
+        let next = first.wrapping_add(header.last_offset_delta + 1) & i32::MAX;
         (producer != ProducerId::NONE && first >= 0).then_some(Written {
             producer,
             epoch,
@@ -70,7 +70,7 @@ impl Writers {
             Some((_, before)) if before.epoch > batch.epoch => {
                 return Err(format!("has {batch:?} at {base} after {before:?}"));
             }
-            _ => 0,
+            _ => head_start::first_sequence(),
         };
         let known_from = before.map_or(Offset::ZERO, |(at, _)| at);
         let may_be_unknown = self.is_forgetful || self.forgotten > known_from;

@@ -1,10 +1,11 @@
-//! The operator: sets the group up, resets its offsets, adds a partition, and in the end watches the offsets.
+//! The operator: sets the group up, resets its offsets or deletes it, adds a partition, and in the end watches the offsets.
 //! In between it looks after the sleepers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_protocol::Request;
 use ottla_protocol::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition,
     AlterShareGroupOffsetsRequestTopic,
@@ -12,6 +13,10 @@ use ottla_protocol::messages::alter_share_group_offsets::{
 use ottla_protocol::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
 use ottla_protocol::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
+};
+use ottla_protocol::messages::delete_groups::DeleteGroupsRequest;
+use ottla_protocol::messages::delete_share_group_offsets::{
+    DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequestTopic,
 };
 use ottla_protocol::messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
@@ -22,7 +27,7 @@ use ottla_protocol::messages::read_share_group_state_summary::{
 use ottla_types::{ErrorCode, Offset, Random, TopicId};
 
 use super::history::Reset;
-use super::plan::{DEAD_LETTERS, GROUP};
+use super::plan::{DEAD_LETTERS, GROUP, ResetBy};
 use super::scene::{Scene, Standing};
 use super::sleepers::Waker;
 use super::worker::heartbeats::find_coordinator;
@@ -80,6 +85,13 @@ pub async fn run(around: Surroundings, scene: Arc<Scene>) -> turmoil::Result {
     }
 }
 
+/// True for the errors of a deletion that an earlier attempt has done, or that comes before the group's first member.
+fn is_gone(code: i16) -> bool {
+    [ErrorCode::GroupIdNotFound, ErrorCode::UnknownTopicOrPartition]
+        .map(ErrorCode::code)
+        .contains(&code)
+}
+
 impl Operator {
     /// Tries until it succeeds.
     async fn insist<T>(
@@ -121,11 +133,30 @@ impl Operator {
         admin::configure(&mut self.client, A_GROUP, GROUP, config).await
     }
 
-    /// Sends the workers away, and sets the offsets of most partitions anywhere in their logs. Nothing fails
-    /// meanwhile: a request that got stuck would reset them again at a time that nobody knows.
+    /// Sends the workers away, and resets the offsets. Nothing fails meanwhile: a request that got stuck would reset
+    /// them again at a time that nobody knows.
     async fn reset(&mut self) {
         self.scene.progress.lock().is_resetting = true;
         self.scene.until(|progress| progress.members == 0).await;
+        let earliest = (0..self.around.plan.partitions).map(|it| (it, Offset::ZERO)).collect();
+        let offsets = match self.scene.plan.reset_by {
+            ResetBy::AlteringOffsets => self.alter_at_random().await,
+            ResetBy::DeletingOffsets => {
+                self.insist("deletes the offsets", async |it| it.delete_offsets().await).await;
+                earliest
+            }
+            ResetBy::DeletingGroup => {
+                self.insist("deletes the group", async |it| it.delete_group().await).await;
+                earliest
+            }
+        };
+        self.around.trace.note(NAME, format_args!("has reset the offsets to {offsets:?}"));
+        self.scene.record(|history, at| history.reset = Some(Reset { at, offsets }));
+        self.scene.progress.lock().is_resetting = false;
+    }
+
+    /// Sets the offsets of most partitions anywhere in their logs.
+    async fn alter_at_random(&mut self) -> BTreeMap<i32, Offset> {
         let mut offsets = BTreeMap::new();
         for partition in 0..self.around.plan.partitions {
             if partition == 0 || self.random.below(4) > 0 {
@@ -135,9 +166,26 @@ impl Operator {
             }
         }
         self.insist("resets the offsets", async |it| it.alter(&offsets).await).await;
-        self.around.trace.note(NAME, format_args!("has reset the offsets to {offsets:?}"));
-        self.scene.record(|history, at| history.reset = Some(Reset { at, offsets }));
-        self.scene.progress.lock().is_resetting = false;
+        offsets
+    }
+
+    async fn delete_offsets(&mut self) -> Result<(), String> {
+        let topics = vec![DeleteShareGroupOffsetsRequestTopic { topic_name: TOPIC.into() }];
+        let request = DeleteShareGroupOffsetsRequest { group_id: GROUP.into(), topics };
+        let response = self.ask_coordinator(&request).await?;
+        let topics = response.responses.iter().map(|topic| topic.error_code);
+        all_well([response.error_code].into_iter().chain(topics).filter(|it| !is_gone(*it)))
+    }
+
+    async fn delete_group(&mut self) -> Result<(), String> {
+        let request = DeleteGroupsRequest { groups_names: vec![GROUP.into()] };
+        let response = self.ask_coordinator(&request).await?;
+        all_well(response.results.iter().map(|it| it.error_code).filter(|it| !is_gone(*it)))
+    }
+
+    async fn ask_coordinator<R: Request>(&mut self, request: &R) -> Result<R::Response, String> {
+        let coordinator = find_coordinator(&mut self.client).await.ok_or("no coordinator")?;
+        self.client.ask(&coordinator, request).await.map_err(|it| it.to_string())
     }
 
     async fn end(&mut self, partition: i32) -> Result<Offset, String> {
@@ -160,9 +208,7 @@ impl Operator {
             topics: vec![topic],
             drops_sleepers: true,
         };
-        let coordinator = find_coordinator(&mut self.client).await.ok_or("no coordinator")?;
-        let response =
-            self.client.ask(&coordinator, &request).await.map_err(|it| it.to_string())?;
+        let response = self.ask_coordinator(&request).await?;
         let parts = response.responses.iter().flat_map(|topic| &topic.partitions);
         all_well([response.error_code].into_iter().chain(parts.map(|part| part.error_code)))
     }
@@ -231,9 +277,7 @@ impl Operator {
     async fn standings(&mut self) -> Result<BTreeMap<i32, Standing>, String> {
         let group = DescribeShareGroupOffsetsRequestGroup { group_id: GROUP.into(), topics: None };
         let request = DescribeShareGroupOffsetsRequest { groups: vec![group] };
-        let coordinator = find_coordinator(&mut self.client).await.ok_or("no coordinator")?;
-        let response =
-            self.client.ask(&coordinator, &request).await.map_err(|it| it.to_string())?;
+        let response = self.ask_coordinator(&request).await?;
         let group = response.groups.first().ok_or("no group")?;
         let parts = || group.topics.iter().flat_map(|topic| &topic.partitions);
         all_well([group.error_code].into_iter().chain(parts().map(|part| part.error_code)))?;

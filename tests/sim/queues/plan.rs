@@ -52,6 +52,15 @@ enum Feature {
     Crowd,
 }
 
+/// How the operator resets the offsets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ResetBy {
+    AlteringOffsets,
+    DeletingOffsets,
+    /// The workers create it again.
+    DeletingGroup,
+}
+
 #[derive(Debug, Clone, Copy)]
 pub struct QueuePlan {
     pub settings: Settings,
@@ -62,6 +71,7 @@ pub struct QueuePlan {
     pub updates_per_snapshot: u32,
     /// The time when the workers leave for a reset of the offsets.
     pub reset_at: Option<Duration>,
+    pub reset_by: ResetBy,
     /// True if nothing fails except that leaders hear late of their successors.
     pub deposes: bool,
     /// True if the topic gets another partition after the faults.
@@ -105,6 +115,15 @@ impl QueuePlan {
             },
             has_crowd,
             alters: !features.is_empty() && random.below(3) > 0,
+            reset_by: pick(
+                random,
+                &[
+                    ResetBy::AlteringOffsets,
+                    ResetBy::AlteringOffsets,
+                    ResetBy::DeletingOffsets,
+                    ResetBy::DeletingGroup,
+                ],
+            ),
         }
     }
 

@@ -130,9 +130,9 @@ impl Ledger {
             if other.producer_epoch > batch.producer_epoch {
                 return true;
             }
-            if other.producer_epoch == batch.producer_epoch
-                && other.base_sequence > batch.base_sequence
-            {
+            // Sequence numbers wrap.
+            let distance = other.base_sequence.wrapping_sub(batch.base_sequence) & i32::MAX;
+            if other.producer_epoch == batch.producer_epoch && (1..1 << 30).contains(&distance) {
                 later.insert(other.base_sequence);
             }
         }

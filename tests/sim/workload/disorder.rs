@@ -16,7 +16,7 @@ const NAME: &str = "disorder";
 /// The longest pause between two producer ids, in milliseconds.
 const PAUSE_MS: u64 = 600;
 
-/// The epoch and the sequence number of each batch, and true if it is to be accepted.
+/// The epoch of each batch, the number of records that it claims to follow, and true if it is to be accepted.
 const BATCHES: [(i16, i32, bool); 4] = [(0, 0, true), (0, 7, false), (1, 0, true), (0, 1, false)];
 
 /// Sends them under one producer id after the other, until `until`.
@@ -28,7 +28,8 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
         let response = client.ask(&client.any(), &InitProducerIdRequest::default()).await;
         let Some(response) = response.ok().filter(|it| it.error_code == 0) else { continue };
         let partition = around.some_partition(&*random);
-        for (epoch, sequence, is_due) in BATCHES {
+        for (epoch, records, is_due) in BATCHES {
+            let sequence = around.plan.sequence(records);
             let sequence = (ProducerId(response.producer_id), ProducerEpoch(epoch), sequence);
             if !write(&around, &mut client, &mut author, partition, sequence).await? && is_due {
                 client.forget(TOPIC);

@@ -56,7 +56,8 @@ struct Pending {
 /// The batches for one partition, in their order.
 #[derive(Default)]
 struct Lane {
-    next_sequence: i32,
+    /// The number of records so far.
+    records: i32,
     /// The number of batches so far.
     batches: u64,
     pending: VecDeque<Pending>,
@@ -200,8 +201,8 @@ impl Producer {
         let (around, producer) = (&self.around, Some(identity.0));
         let (values, places) = self.author.write(around, topic_id, partition, Acks::All, producer);
         let lane = self.lanes.entry(partition).or_default();
-        let sequence = Some((identity.0, identity.1, lane.next_sequence));
-        lane.next_sequence += i32::try_from(values.len()).unwrap_or(0);
+        let sequence = Some((identity.0, identity.1, around.plan.sequence(lane.records)));
+        lane.records += i32::try_from(values.len()).unwrap_or(0);
         let batch = Batch { partition, values, sequence };
         let number = lane.batches;
         lane.batches += 1;

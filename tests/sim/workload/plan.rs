@@ -29,6 +29,8 @@ pub struct Plan {
     pub transactional: Vec<Generation>,
     /// The epoch with which their transactional ids begin.
     pub first_epoch: i16,
+    /// The sequence number with which each epoch of a producer begins.
+    pub first_sequence: i32,
     /// True if a producer's batches arrive out of order, and from its last epoch.
     pub disorders: bool,
     /// True if a client commits offsets, fetches them, and deletes their group.
@@ -90,6 +92,7 @@ impl Plan {
             transactional,
             first_epoch: [0, i16::MAX - 1 - random.below(12) as i16]
                 [usize::from(random.below(4) == 0)],
+            first_sequence: first_sequence(seed),
             disorders: random.below(3) == 0,
             keeps_offsets: random.below(3) == 0,
             founders,
@@ -108,6 +111,11 @@ impl Plan {
         }
     }
 
+    /// Returns the sequence number that follows so many records of a producer's epoch.
+    pub fn sequence(&self, records: i32) -> i32 {
+        self.first_sequence.wrapping_add(records) & i32::MAX
+    }
+
     /// Returns a plan with one partition and one consumer.
     pub fn quiet() -> Plan {
         Plan {
@@ -117,6 +125,7 @@ impl Plan {
             members: Vec::new(),
             transactional: Vec::new(),
             first_epoch: 0,
+            first_sequence: 0,
             disorders: false,
             keeps_offsets: false,
             founders: 0,
@@ -155,5 +164,15 @@ fn transactional(seed: u64) -> Vec<Generation> {
         2 => vec![Generation::Old],
         3 => vec![Generation::New],
         _ => vec![Generation::New, Generation::Old],
+    }
+}
+
+/// In every fourth run the sequence numbers wrap: within a transaction, or after many batches.
+fn first_sequence(seed: u64) -> i32 {
+    let random: &dyn Random = &SeededRandom::new(mix(seed ^ 0x5e90));
+    match random.below(8) {
+        0 => i32::MAX - random.below(8) as i32,
+        1 => i32::MAX - random.below(300) as i32,
+        _ => 0,
     }
 }

@@ -75,7 +75,7 @@ struct Transactional {
     random: Arc<dyn Random>,
     client: Client,
     producer: Option<ProducerIdAndEpoch>,
-    /// The next sequence number of each partition, in this epoch.
+    /// The number of records in each partition, in this epoch.
     sequences: BTreeMap<i32, i32>,
     /// True once a batch that may be written was given up. Another batch with its sequence number would count as its
     /// retry, so Kafka's clients write no more in that epoch.
@@ -258,7 +258,8 @@ impl Transactional {
         if self.generation == Generation::Old && !self.announce(producer, partition).await {
             return Ok(false);
         }
-        let sequence = self.sequences.get(&partition).copied().unwrap_or(0);
+        let sequence =
+            self.around.plan.sequence(self.sequences.get(&partition).copied().unwrap_or(0));
         let (values, places) = self.author.write_in(
             &self.around,
             topic_id,
@@ -569,8 +570,8 @@ impl Transactional {
             let (around, id) = (&self.around, Some(producer.id));
             let (values, _) =
                 self.author.write_in(around, topic_id, partition, Acks::All, id, Some(transaction));
-            let batches =
-                [Batch { partition, values, sequence: Some((producer.id, producer.epoch, 0)) }];
+            let sequence = Some((producer.id, producer.epoch, around.plan.first_sequence));
+            let batches = [Batch { partition, values, sequence }];
             let request = produce::transactional(around, &self.name, topic_id, &batches)?;
             // On a connection of its own, which the abort can overtake.
             let mut hasty = around.client(&self.name);

@@ -112,14 +112,14 @@ pub const BUGS: &[Bug] = &[
         edits: &[
             (
                 "src/log/known/producers.rs",
-                "        if batch.base_sequence == expected { Ok(Sequence::Next)",
-                "        let is_ahead = batch.base_sequence > expected && PLANTED;
-        if batch.base_sequence == expected || is_ahead { Ok(Sequence::Next)",
+                "        follows(sequence_after(last.last_sequence, 1))",
+                "        let expected = sequence_after(last.last_sequence, 1);
+        follows(if PLANTED { expected.max(batch.base_sequence) } else { expected })",
             ),
             (
                 "src/log/known/producers.rs",
-                "            return if batch.base_sequence == 0 || forgotten {",
-                "            return if batch.base_sequence == 0 || forgotten || PLANTED {",
+                "            return if forgotten { Ok(Sequence::Next) }",
+                "            return if forgotten || PLANTED { Ok(Sequence::Next) }",
             ),
         ],
     },
