@@ -9,7 +9,7 @@ use ottla_coordinator::group::stored::OffsetCommitValue;
 use ottla_coordinator::group::stored_streams::StoredTaskIds;
 use ottla_log::Log;
 use ottla_record::batches;
-use ottla_types::Offset;
+use ottla_types::{Offset, TimestampMs};
 
 use super::plan::GROUP;
 use super::topology::{self, Role, Task, Tasks};
@@ -50,6 +50,7 @@ pub struct Member {
 pub struct Batch {
     pub base: Offset,
     pub next: Offset,
+    pub delete_horizon: Option<TimestampMs>,
     pub records: Vec<GroupRecord>,
 }
 
@@ -185,6 +186,7 @@ pub fn read(log: &Log, mut from: Offset) -> Vec<Batch> {
             all.push(Batch {
                 base: batch.header.base_offset,
                 next: batch.header.next_offset(),
+                delete_horizon: batch.header.delete_horizon(),
                 records,
             });
         }

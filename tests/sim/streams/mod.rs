@@ -46,6 +46,7 @@ use turmoil::Sim;
 use crate::invariants::Invariants;
 use crate::workload::Surroundings;
 use crate::world::machine::Machine;
+use ledger::Batch;
 use plan::{GROUP, INSTANCES, StreamsPlan};
 use scene::{Order, Scene};
 
@@ -58,6 +59,9 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// The time between two looks at the disks, which takes longer than the others.
 const SELDOM: Duration = Duration::from_millis(20);
 
+/// Further ahead than any run lasts.
+const FAR_MS: i64 = 30 * 60_000;
+
 /// The application of one run.
 pub struct Application {
     scene: Arc<Mutex<Scene>>,
@@ -65,6 +69,8 @@ pub struct Application {
     /// The group's partition of `__consumer_offsets`.
     partition: TopicPartition,
     looked_at: Duration,
+    /// The most by which any wall clock has been ahead.
+    most_ahead_ms: i64,
 }
 
 impl Application {
@@ -81,7 +87,13 @@ impl Application {
             });
         }
         let partition = TopicPartition::new(CONSUMER_OFFSETS, partition);
-        Application { scene, around: around.clone(), partition, looked_at: Duration::ZERO }
+        Application {
+            scene,
+            around: around.clone(),
+            partition,
+            looked_at: Duration::ZERO,
+            most_ahead_ms: 0,
+        }
     }
 
     /// Tells the operator that the faults are over.
@@ -99,6 +111,8 @@ impl Application {
         invariants: &Invariants,
     ) -> Result<(), String> {
         let (scene, now) = (&mut *self.scene.lock(), self.around.trace.now());
+        self.most_ahead_ms =
+            machines.iter().map(|it| it.skew.ahead_ms(now)).fold(self.most_ahead_ms, i64::max);
         let logs = logs_of(machines, &self.partition);
         logs.iter().try_for_each(|log| self.learn(scene, log))?;
         let Some(image) = invariants.newest_image().filter(|_| now >= self.looked_at + SELDOM)
@@ -120,7 +134,13 @@ impl Application {
         if !scene.is_ending || !is_whole(machines, image) {
             cluster.troubled_at = now;
         }
-        let keeps_tombstones = scene.plan.compacts_early;
+        // A delete horizon from a clock that was far ahead outlasts the run.
+        let wall = self.around.timestamp().0;
+        let beyond_the_run = wall + FAR_MS..=wall + self.most_ahead_ms + 1_000;
+        let keeps_tombstones = |batch: &Batch| {
+            scene.plan.compacts_early
+                || batch.delete_horizon.is_some_and(|it| beyond_the_run.contains(&it.0))
+        };
         cluster.awaits_compaction = cluster.awaits_compaction
             && !(logs.len() == machines.len()
                 && logs.iter().all(|log| is_compacted(log, keeps_tombstones)));
@@ -175,10 +195,15 @@ fn is_whole(machines: &[Arc<Machine>], image: &Image) -> bool {
 }
 
 /// True if the classic group's records are gone, and its tombstone too unless those are kept.
-fn is_compacted(log: &Log, keeps_tombstones: bool) -> bool {
+fn is_compacted(log: &Log, keeps_tombstones: impl Fn(&Batch) -> bool) -> bool {
     let batches = ledger::read(log, Offset::ZERO);
-    let is_left = |record: &GroupRecord| matches!(record, GroupRecord::Classic { value, .. } if value.is_some() || !keeps_tombstones);
-    !batches.is_empty() && !batches.iter().flat_map(|batch| &batch.records).any(is_left)
+    let has_some_left = |batch: &Batch| {
+        batch.records.iter().any(|record| match record {
+            GroupRecord::Classic { value, .. } => value.is_some() || !keeps_tombstones(batch),
+            _ => false,
+        })
+    };
+    !batches.is_empty() && !batches.iter().any(has_some_left)
 }
 
 /// Runs every other instance, from `first` on.
