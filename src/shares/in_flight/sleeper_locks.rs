@@ -1,6 +1,6 @@
 //! The locks of sleepers that are awake: how they are acquired, and what ends them.
 
-use std::ops::Range;
+use std::ops::{Bound, Range};
 use std::sync::Arc;
 
 use super::acknowledge::{
@@ -46,10 +46,14 @@ impl Sleepers {
     ) -> Vec<AcquiredSleeper> {
         let mut acquired: Vec<AcquiredSleeper> = Vec::new();
         let mut first_share = None;
-        for loose in self.order.ready.range(..end).filter_map(|offset| self.loose.get(offset)) {
+        let turn = self.next_suspect.take_if(|_| takes_suspects);
+        let turn = turn.filter(|offset| *offset < end && self.order.ready.contains(offset));
+        let offsets = (turn.map_or(Bound::Unbounded, Bound::Included), Bound::Excluded(end));
+        for loose in self.order.ready.range(offsets).filter_map(|offset| self.loose.get(offset)) {
             let Sleeper { offset, delivery_count, .. } = loose.sleeper;
             let share = suspects_share(rules.max_record_locks / 4, delivery_count, rules);
             if *first_share.get_or_insert(share) != share || (share.is_some() && !takes_suspects) {
+                self.next_suspect = (share.is_some() && turn.is_none()).then_some(offset);
                 break;
             }
             most = most.min(share.unwrap_or(most));

@@ -62,6 +62,9 @@ pub struct Sleepers {
     pub(super) acquired: BTreeSet<Offset>,
     pub(super) dead: BTreeSet<Offset>,
     pub(super) pages: Pages,
+    /// The record that has failed often, at which the last acquisition has stopped. The next begins there: in a backlog
+    /// lower offsets keep coming, and it would wait for them all.
+    pub(super) next_suspect: Option<Offset>,
     /// No lock expires earlier. It may be earlier than every lock.
     pub(super) next_expiry: Option<Monotonic>,
     /// No pause ends later.

@@ -64,6 +64,18 @@ fn key_goes_on_only_when_the_end_of_its_record_is_durable() {
 }
 
 #[test]
+fn record_that_has_failed_often_takes_turns_with_the_backlog_below_it() {
+    let rules = DeliveryRules { delivery_count_limit: 4, ..BY_KEY };
+    let mut world = World::with(rules, &[keyed(1), keyed(1), keyed(1), keyed(1), keyed(2)]);
+    for first in [0, 1] {
+        assert_eq!(world.fetch("a"), [first, 4]);
+        world.acknowledge("a", &[first], Accept);
+        world.acknowledge("a", &[4], Release);
+    }
+    assert_eq!(drain(&mut world), [[2], [4], [3]]);
+}
+
+#[test]
 fn failed_record_comes_again_before_its_successor() {
     let mut world = World::with(BY_KEY, &[keyed(1), keyed(1)]);
     assert_eq!(world.fetch("a"), [0]);
