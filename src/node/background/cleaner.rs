@@ -280,6 +280,8 @@ mod tests {
         assert_eq!(pause(StorageError::DiskFull("/data".into()).into()), 60);
         let (action, path, source) = ("sync", "/data".into(), std::io::Error::other("once"));
         assert_eq!(pause(StorageError::Io { action, path, source }.into()), 60);
+        let (path, reason) = ("/data".into(), String::new());
+        assert_eq!(pause(ottla_log::ReadError::Corrupt { path, position: 0, reason }.into()), 60);
         assert_eq!(pause(CleanError::Unfit(String::new())), 600);
     }
 
