@@ -31,6 +31,8 @@ pub struct RoundTrips {
 struct Estimate {
     mean: Duration,
     deviation: Duration,
+    /// Time of the first answer.
+    first_at: Monotonic,
     /// Time of the last answer.
     at: Monotonic,
     /// Time at which answers came again after the last cut.
@@ -39,7 +41,13 @@ struct Estimate {
 
 impl Estimate {
     fn first(took: Duration, at: Monotonic) -> Estimate {
-        Estimate { mean: took, deviation: took / 2, at, whole_since: Monotonic::default() }
+        Estimate {
+            mean: took,
+            deviation: took / 2,
+            first_at: at,
+            at,
+            whole_since: Monotonic::default(),
+        }
     }
 
     fn note(&mut self, sent: Monotonic, at: Monotonic) {
@@ -47,10 +55,17 @@ impl Estimate {
             self.whole_since = at;
         }
         self.at = at;
+        let took = at.since(sent);
+        // The first answer may have come at the end of a cut. Of those that were under way with it, the quickest is right.
+        if sent < self.first_at {
+            if took < self.mean {
+                (self.mean, self.deviation) = (took, took / 2);
+            }
+            return;
+        }
         if sent < self.whole_since {
             return;
         }
-        let took = at.since(sent);
         self.deviation = self.deviation * 3 / 4 + self.mean.abs_diff(took) / 4;
         self.mean = self.mean * 7 / 8 + took / 8;
     }
@@ -113,6 +128,18 @@ mod tests {
         assert!(trips.longest() < ms(120), "{:?}", trips.longest());
         note(1, 1, 40_000);
         assert!(trips.longest() < ms(5), "node 2 is gone: {:?}", trips.longest());
+    }
+
+    #[test]
+    fn first_responses_tell_a_partition_from_a_long_link() {
+        let longest = |answered_at: fn(u64) -> u64| {
+            let (trips, ms) = (RoundTrips::default(), |ms| Monotonic(Duration::from_millis(ms)));
+            for sent in (0..1_000).step_by(50) {
+                trips.note(NodeId(1), ms(sent), ms(answered_at(sent)));
+            }
+            trips.longest().as_millis()
+        };
+        assert_eq!((longest(|_| 1_000), longest(|sent| sent + 1_000)), (150, 3_000));
     }
 
     #[test]
