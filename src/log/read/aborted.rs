@@ -34,7 +34,8 @@ impl Log {
         self.with_remote_aborted(from..to, local)
     }
 
-    fn local_aborted(
+    /// The same without those that only remote storage knows.
+    pub(crate) fn local_aborted(
         &self,
         mode: ReadMode,
         from: Offset,

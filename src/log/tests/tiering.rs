@@ -525,6 +525,11 @@ fn rule_sequences_a_lost_abort_marker_brings_back_the_epoch_and_the_remote_batch
         // In two steps: the second has only what the first has kept.
         assert!(offload(&log, 35) > 0 && offload(&log, 65) > 0);
         let local_start = log.local_log_start_offset();
+        assert_eq!(
+            log.producers_below(local_start)[&id].epoch,
+            epoch,
+            "for a move, without the store"
+        );
 
         let (_directory, log) = if loses_file {
             settle(&directory, &log);

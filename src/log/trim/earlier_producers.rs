@@ -92,12 +92,9 @@ impl Log {
         let committed = self.high_watermark().max(base);
         let mut known = self.writer.lock().producers.states().clone();
         known.retain(|_, state| state.first_offset < base);
-        // Without the list, the state behind a marker is kept.
-        let aborted = self.aborted_transactions(ReadMode::Blocking, base.plus(-1), base);
-        let aborted = aborted.unwrap_or_default();
-        let ended = split_off_ended(&mut known, |id| {
-            aborted.iter().any(|it| it.producer_id == id && it.last_offset >= base)
-        });
+        // Those with records below `base` and a marker from there on. Without them, the state behind the marker is kept.
+        let aborted = self.local_aborted(ReadMode::Blocking, base, base).unwrap_or_default();
+        let ended = split_off_ended(&mut known, |id| aborted.iter().any(|it| it.producer_id == id));
         let mut below = Producers::default();
         below.add_earlier(&known, base);
         // A truncation may take all that is remembered of these.
