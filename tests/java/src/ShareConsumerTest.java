@@ -13,6 +13,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -30,7 +31,10 @@ import org.apache.kafka.common.errors.GroupNotEmptyException;
 import org.apache.kafka.common.errors.InvalidRecordStateException;
 import org.apache.kafka.common.serialization.LongSerializer;
 
-/** KafkaShareConsumer in each of its modes. The cases mostly wait, so they run beside each other, each on a queue of its own. */
+/**
+ * KafkaShareConsumer in each of its modes. The cases mostly wait, so they run beside each other, each on a queue of its own.
+ * If a poll begins while a response arrives, the client fetches once more, in any mode, and keeps those records for its next poll.
+ */
 public class ShareConsumerTest {
     private static final Duration SHORT_LOCK = Duration.ofSeconds(4);
     private static final Map<String, String> WITH_SHORT_LOCK = Map.of("share.record.lock.duration.ms", "" + SHORT_LOCK.toMillis());
@@ -155,20 +159,21 @@ public class ShareConsumerTest {
 
     private static void expiredLockPassesTheRecordOn(String name) throws Exception {
         try (Queue queue = new Queue(name, WITH_SHORT_LOCK)) {
-            // In this mode a worker fetches only while it polls.
             var slow = queue.worker(Map.of("share.acknowledgement.mode", "explicit", "share.acquire.mode", "record_limit"));
             long sent = System.nanoTime();
             queue.send(1);
             ConsumerRecord<String, String> held = queue.next(slow).get(0);
             Brokers.same(slow.acquisitionLockTimeoutMs(), Optional.of((int) SHORT_LOCK.toMillis()), "the lock's duration");
             var other = queue.worker(Queue.IMPLICIT);
-            Brokers.same(Queue.deliveries(queue.next(other)), List.of("0#2"), "what the other worker gets");
+            List<String> passedOn = Queue.deliveries(queue.next(other));
             Brokers.check(since(sent).compareTo(SHORT_LOCK) >= 0, "the record came again before its lock had expired");
             slow.acknowledge(held);
             Brokers.same(slow.commitSync().values().stream().map(error -> error.map(Object::getClass)).toList(),
                 List.of(Optional.of(InvalidRecordStateException.class)), "the answer to the late worker");
             queue.commit(other);
             queue.lags(0);
+            int fetchedAhead = slow.poll(Queue.POLL).count();
+            Brokers.same(passedOn, List.of("0#" + (2 + fetchedAhead)), "what the other worker gets");
         }
     }
 
@@ -400,18 +405,26 @@ public class ShareConsumerTest {
 
     private static void heldKeyWaitsWhileOthersGoOn(String name) throws Exception {
         try (Queue queue = new Queue(name, Map.of("ottla.share.order", "key", "ottla.share.backoff.ms", "300"))) {
-            queue.send(Stream.of("a", "b", "a", "b", "a").map(key -> new ProducerRecord<>(name, key, "value")).toList());
+            // The record without a key is all that the first worker can fetch ahead.
+            queue.send(Stream.of("a", null, "b", "a", "b", "a").map(key -> new ProducerRecord<>(name, key, "value")).toList());
             var first = queue.worker(Map.of("share.acknowledgement.mode", "explicit", "share.acquire.mode", "record_limit", "max.poll.records", 1));
             List<ConsumerRecord<String, String>> held = queue.next(first);
             Brokers.same(Queue.deliveries(held), List.of("0#1"), "what the first worker holds");
             var second = queue.worker(Queue.EXPLICIT);
-            for (String delivery : List.of("1#1", "3#1"))
-                Brokers.same(queue.accept(second, 1), List.of(delivery), "the other key");
+            Callable<List<String>> keyed = () -> Brokers.until(() -> queue.accept(second, 1).stream().filter(one -> !one.startsWith("1#")).toList(),
+                some -> !some.isEmpty(), "a record with a key comes");
+            for (String delivery : List.of("2#1", "4#1"))
+                Brokers.same(keyed.call(), List.of(delivery), "the other key");
             first.acknowledge(held.get(0), RELEASE);
             queue.commit(first);
-            for (String delivery : List.of("0#2", "2#1", "4#1"))
-                Brokers.same(queue.accept(second, 1), List.of(delivery), "the key of the released record");
-            queue.lags(0);
+            first.close();
+            for (String delivery : List.of("0#2", "3#1", "5#1"))
+                Brokers.same(keyed.call(), List.of(delivery), "the key of the released record");
+            Brokers.until(() -> {
+                second.poll(Queue.POLL).forEach(second::acknowledge);
+                second.commitSync();
+                return queue.offsets();
+            }, now -> now.lag().equals(Optional.of(0L)), "all records are accepted");
         }
     }
 
