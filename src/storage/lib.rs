@@ -9,6 +9,7 @@
 //! - `mountings`: tells one mount of a file system from the next
 //! - `memory_disk`: a disk in memory that loses unsynced data in a crash
 //! - `bounded_disk`: a disk with a limit on open files
+//! - `serial_syncs`: no sync of a file succeeds after one has failed
 //! - `mounted_disks`: several disks in one tree
 //! - `catalog`: the trait [`Catalog`] and its batches
 //! - `large_batch`: batches too large for sled to apply between two syncs
@@ -35,6 +36,7 @@ mod mounted_disks;
 #[cfg(target_os = "linux")]
 mod mountings;
 mod offload;
+mod serial_syncs;
 mod share;
 mod sled_catalog;
 #[cfg(test)]

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 
 use super::catalog::{Catalog, CatalogBatch, CatalogChange, CatalogError, Entries};
 use super::large_batch;
+use super::serial_syncs::SerialSyncs;
 
 /// sled treats this as advice; its memory depends on the number of keys.
 const CACHE_BYTES: u64 = 16 << 20;
@@ -32,6 +33,7 @@ pub struct SledCatalog {
     directory: PathBuf,
     /// The file that sled writes to, kept open so that a flush needs no new descriptor.
     file: File,
+    syncs: SerialSyncs,
     /// The total size of all changes. Locked while changes are made.
     changed_bytes: Mutex<usize>,
     /// The value of `changed_bytes` at the start of the last sync of the device.
@@ -63,6 +65,7 @@ impl SledCatalog {
             database: Mutex::new(State::Open(database)),
             directory: directory.to_owned(),
             file,
+            syncs: SerialSyncs::default(),
             changed_bytes: Mutex::new(0),
             synced_bytes: AtomicUsize::new(0),
         };
@@ -121,7 +124,9 @@ impl SledCatalog {
     fn sync(&self, changed_bytes: usize) -> Result<(), CatalogError> {
         self.call(|database| database.flush().map(|_| ()))?;
         // sled's own flush ends in the page cache.
-        self.file.sync_data().map_err(|error| CatalogError::Failed(error.to_string()))?;
+        self.syncs
+            .run(|| self.file.sync_data())
+            .map_err(|error| CatalogError::Failed(error.to_string()))?;
         self.synced_bytes.fetch_max(changed_bytes, Ordering::AcqRel);
         Ok(())
     }

@@ -3,12 +3,13 @@
 use std::io::{self, IoSlice};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use super::Files;
 use crate::disk::{DiskFile, OpenMode};
+use crate::serial_syncs::SerialSyncs;
 
 /// The initial count of changes. It differs from the initial `synced`, so the first sync reaches
 /// the device even if nothing was written.
@@ -40,8 +41,8 @@ pub(super) struct BoundedFile {
     changes: AtomicU64,
     /// The value of `changes` at the start of the last successful sync.
     synced: AtomicU64,
-    /// The error of a failed [`Self::sync_for_others`], which all later writes and syncs return.
-    failure: OnceLock<io::Error>,
+    /// After a failed sync, all writes and syncs fail.
+    syncs: SerialSyncs,
     /// Locked shared while the file is used, exclusively while it is opened, closed or renamed.
     slot: RwLock<FileSlot>,
 }
@@ -87,7 +88,7 @@ impl BoundedFile {
             is_in_row: AtomicBool::new(false),
             changes: AtomicU64::new(UNCHANGED),
             synced: AtomicU64::new(0),
-            failure: OnceLock::new(),
+            syncs: SerialSyncs::default(),
             slot: RwLock::new(FileSlot { path: Arc::clone(&path), file: None, has_name: true }),
         });
         {
@@ -148,14 +149,9 @@ impl BoundedFile {
         }
     }
 
-    fn check(&self) -> io::Result<()> {
-        let Some(error) = self.failure.get() else { return Ok(()) };
-        Err(io::Error::new(error.kind(), format!("an earlier sync failed: {error}")))
-    }
-
     fn change(&self, change: impl FnOnce(&dyn DiskFile) -> io::Result<()>) -> io::Result<()> {
         let slot = self.in_use()?;
-        self.check()?;
+        self.syncs.check()?;
         let changed = change(&**slot.file()?);
         self.changes.fetch_add(1, Ordering::Release);
         changed
@@ -194,19 +190,16 @@ impl BoundedFile {
 
     fn sync(&self, file: &dyn DiskFile) -> io::Result<()> {
         let changes = self.changes.load(Ordering::Acquire);
-        file.sync_data()?;
+        self.syncs.run(|| file.sync_data())?;
         self.synced.fetch_max(changes, Ordering::AcqRel);
         Ok(())
     }
 
     /// Syncs the file so that it can be closed, and returns true on success. Does not wait for
-    /// users of the file. The system reports a failure only once, so it is kept for the file's next
-    /// write or sync.
+    /// the slot.
     pub(super) fn sync_for_others(&self) -> bool {
         let file = self.slot.try_read().and_then(|slot| slot.file.clone());
-        let Some(file) = file.filter(|_| self.failure.get().is_none()) else { return false };
-        let synced = self.sync(&*file);
-        synced.map_err(|error| self.failure.set(error)).is_ok()
+        file.is_some_and(|file| self.sync(&*file).is_ok())
     }
 }
 
@@ -268,7 +261,7 @@ impl DiskFile for BoundedFile {
     /// Does not hold the slot during the sync, so that the file can be renamed or removed
     /// meanwhile. A closed file needs no sync, unless it has never had one.
     fn sync_data(&self) -> io::Result<()> {
-        self.check()?;
+        self.syncs.check()?;
         if self.slot.read().file.is_none() && self.is_synced() {
             return Ok(());
         }

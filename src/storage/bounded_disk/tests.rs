@@ -193,3 +193,16 @@ fn is_open_does_not_sync_and_reopen_leaves_spare_descriptors() {
     append(&*files[10], b"by one who cannot wait").unwrap();
     assert_eq!(memory.count(Operation::Sync), syncs);
 }
+
+#[test]
+fn sync_beside_a_failing_one_fails_too() {
+    let memory = MemoryDisk::new();
+    let file = bounded(&memory, 10).open(&path(0), OpenMode::Create).unwrap();
+    append(&*file, b"lost").unwrap();
+    memory.fail(Operation::Sync, 1);
+    std::thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| file.sync_data().unwrap_err());
+        }
+    });
+}
