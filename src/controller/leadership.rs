@@ -231,6 +231,8 @@ impl ControllerLeadership {
         request: &BrokerHeartbeatRequest,
     ) -> Result<BrokerHeartbeatResponse, ErrorCode> {
         self.active_term().ok_or(ErrorCode::NotController)?;
+        let mut state = self.state.lock();
+        // Under the lock: a fencing is in the image before it leaves the proposals.
         let image = self.metadata.image();
         let broker = image
             .broker(request.node_id)
@@ -241,13 +243,11 @@ impl ControllerLeadership {
             wants_fenced: !request.ready,
             wants_shutdown: request.wants_shutdown,
         };
-        let is_being_fenced = {
-            let mut state = self.state.lock();
-            let (_, table) = state.sessions.as_mut().ok_or(ErrorCode::NotController)?;
-            table.heartbeat(self.clock.monotonic(), request.node_id, heard);
-            let is_proposed = |it| state.proposed.contains(&(request.node_id, it));
-            is_proposed(Proposal::Fence) || is_proposed(Proposal::GiveUp)
-        };
+        let (_, table) = state.sessions.as_mut().ok_or(ErrorCode::NotController)?;
+        table.heartbeat(self.clock.monotonic(), request.node_id, heard);
+        let is_proposed = |it| state.proposed.contains(&(request.node_id, it));
+        let is_being_fenced = is_proposed(Proposal::Fence) || is_proposed(Proposal::GiveUp);
+        drop(state);
         self.act_on(request, broker);
         let leads = || image.partitions().any(|(.., p)| p.leader == Some(request.node_id));
         Ok(BrokerHeartbeatResponse {
@@ -282,17 +282,19 @@ impl ControllerLeadership {
             return;
         }
         let image = self.metadata.image();
-        let silent: Vec<_> = {
-            let mut state = self.state.lock();
-            let Some((_, table)) = &mut state.sessions else { return };
-            table.tick(self.clock.monotonic());
-            table.ended().collect()
-        };
+        let mut state = self.state.lock();
+        let Some((_, table)) = &mut state.sessions else { return };
+        table.tick(self.clock.monotonic());
+        let mut silent: Vec<_> = table.ended().collect();
+        // Under the same lock: a heartbeat in between would be granted another session.
+        silent.retain(|&(node_id, broker_epoch, _)| {
+            is_unfenced(&image, node_id, broker_epoch)
+                && state.proposed.insert((node_id, Proposal::Fence))
+        });
+        drop(state);
         for (node_id, broker_epoch, cause) in silent {
-            if is_unfenced(&image, node_id, broker_epoch) {
-                let command = Command::FenceBroker { node_id, broker_epoch, cause };
-                self.propose(node_id, Proposal::Fence, command);
-            }
+            let command = Command::FenceBroker { node_id, broker_epoch, cause };
+            self.send(node_id, Proposal::Fence, command);
         }
     }
 
@@ -342,9 +344,13 @@ impl ControllerLeadership {
     /// Queues a command of this controller's own for the decision loop, unless the same one is under
     /// way. If it fails, the next heartbeat or tick asks again.
     fn propose(self: &Arc<Self>, node_id: NodeId, proposal: Proposal, command: Command) {
-        if !self.state.lock().proposed.insert((node_id, proposal)) {
-            return;
+        if self.state.lock().proposed.insert((node_id, proposal)) {
+            self.send(node_id, proposal, command);
         }
+    }
+
+    /// Queues a command that is noted as proposed, and removes the note when it is answered.
+    fn send(self: &Arc<Self>, node_id: NodeId, proposal: Proposal, command: Command) {
         let (reply_to, reply) = oneshot::channel();
         if self
             .commands
