@@ -8,10 +8,11 @@ use std::fs;
 use std::io::{self, ErrorKind, IoSlice};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use super::paging::{Entry, page_of};
 use super::store::{Listing, ObjectStore, StoreError, StoreFuture};
@@ -31,6 +32,8 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 pub(super) struct FolderStore {
     root: Arc<Root>,
     threads: StoreThreads,
+    /// The ids of the uploads that a job is completing.
+    completing: Mutex<Vec<Weak<str>>>,
 }
 
 /// The blocking side of the store.
@@ -39,7 +42,20 @@ struct Root(PathBuf);
 
 impl FolderStore {
     pub fn new(root: &Path, threads: StoreThreads) -> Self {
-        Self { root: Arc::new(Root(root.to_owned())), threads }
+        Self { root: Arc::new(Root(root.to_owned())), threads, completing: Mutex::default() }
+    }
+
+    /// The sole right to complete an upload, until it is dropped. A job that has timed out runs on: a retry beside it could
+    /// report an object that is not synced yet, or that the job then removes.
+    pub(super) fn claim(&self, upload_id: &str) -> io::Result<Arc<str>> {
+        let mut completing = self.completing.lock();
+        completing.retain(|it| it.strong_count() > 0);
+        if completing.iter().any(|it| it.upgrade().as_deref() == Some(upload_id)) {
+            return Err(io::Error::other("an earlier attempt is still completing the upload"));
+        }
+        let claim = Arc::from(upload_id);
+        completing.push(Arc::downgrade(&claim));
+        Ok(claim)
     }
 
     /// Runs `job` with the path of `key`, if the store is there.
@@ -91,8 +107,11 @@ impl ObjectStore for FolderStore {
     }
 
     fn complete_upload(&self, key: &str, upload_id: &str, tags: Vec<String>) -> StoreFuture<()> {
-        let upload_id = upload_id.to_owned();
-        self.run(key, move |root, path| root.complete(&root.upload(&upload_id)?, path, &tags))
+        let claim = self.claim(upload_id);
+        self.run(key, move |root, path| {
+            let upload_id = claim?;
+            root.complete(&root.upload(&upload_id)?, path, &tags)
+        })
     }
 
     fn abort_upload(&self, key: &str, upload_id: &str) -> StoreFuture<()> {
@@ -193,7 +212,7 @@ impl Root {
     fn complete(&self, upload: &Path, path: &Path, tags: &[String]) -> io::Result<()> {
         let data = upload.join(DATA);
         if !data.try_exists()? {
-            // An earlier attempt may have renamed it and still be syncing. Its caller will take the object for durable.
+            // An earlier process may have renamed it and not synced. Its caller will take the object for durable.
             if path.try_exists()? {
                 self.sync_folders_of(path)?;
             }

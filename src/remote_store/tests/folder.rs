@@ -8,8 +8,9 @@ use std::time::SystemTime;
 use bytes::Bytes;
 
 use super::{folder_at, put};
-use crate::folder::store_error;
-use crate::{Listing, StoreError};
+use crate::folder::{FolderStore, store_error};
+use crate::threads::StoreThreads;
+use crate::{Listing, ObjectStore, StoreError};
 
 #[tokio::test]
 async fn vanished_mount_is_neither_written_to_nor_taken_for_empty() {
@@ -107,4 +108,20 @@ fn full_or_read_only_folder_refuses_and_a_failing_one_may_recover() {
         assert!(error(kind).starts_with("the store refuses: /mnt/old: "), "{kind}");
     }
     assert!(error(ErrorKind::StaleNetworkFileHandle).starts_with("the store does not answer"));
+}
+
+#[tokio::test]
+async fn retry_of_a_completion_waits_for_the_attempt_that_has_timed_out() {
+    let root = tempfile::tempdir().unwrap();
+    let store = FolderStore::new(root.path(), StoreThreads::start().unwrap());
+    store.prepare().await.unwrap();
+    let upload_id = store.begin_upload("c/new").await.unwrap();
+    let tag = store.upload_part("c/new", &upload_id, 0, Bytes::from_static(b"new")).await.unwrap();
+    let complete = || store.complete_upload("c/new", &upload_id, vec![tag.clone()]);
+    let hanging = store.claim(&upload_id).unwrap();
+    assert!(matches!(complete().await, Err(StoreError::Unavailable(_))));
+    put(&store, "c/other", b"other").await;
+    drop(hanging);
+    complete().await.unwrap();
+    assert!(matches!(complete().await, Err(StoreError::NotFound)), "the claim ends with its job");
 }
