@@ -9,8 +9,11 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tokio::sync::OwnedMutexGuard;
 
+use crate::consumer::seeking::SeekingConsumer;
 use crate::consumer::{Consumer, Start};
+use crate::groups::offsets::{Committed, Offsets};
 use crate::log_offsets::LogPoint;
 use crate::options::{ConsumerOptions, ProducerOptions};
 use crate::partitioner::partition_of_key;
@@ -40,6 +43,7 @@ use ottla_protocol::messages::produce::{
 use ottla_protocol::{ApiKey, Message, Reader, Request, Writer};
 use ottla_record::{self as record, Batch};
 use ottla_types::clock::SystemClock;
+use ottla_types::testing::until;
 use ottla_types::{
     ErrorCode, LeaderEpoch, Offset, PartitionId, TimestampMs, TopicName, TopicPartition,
 };
@@ -78,6 +82,10 @@ struct State {
     partitions: i32,
     faults: VecDeque<Fault>,
     max_batch_bytes: usize,
+    /// The node that has got each produce or fetch request.
+    requested: Vec<i32>,
+    /// Node 1 answers those only while this is free.
+    stall: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl State {
@@ -299,7 +307,16 @@ impl Service for Node {
             }
             other => panic!("{other:?} is not in the script"),
         };
-        Box::pin(async { Handled::Now(answer) })
+        let has_records =
+            [ApiKey::Produce, ApiKey::Fetch].iter().any(|it| it.code() == header.api_key);
+        state.requested.extend(has_records.then_some(self.id));
+        let stall = (has_records && self.id == 1).then(|| Arc::clone(&state.stall));
+        Box::pin(async move {
+            if let Some(stall) = stall {
+                drop(stall.lock().await);
+            }
+            Handled::Now(answer)
+        })
     }
 }
 
@@ -389,6 +406,24 @@ impl Script {
             ConsumerOptions::from_properties(&Properties::from_pairs(&pairs).unwrap()).unwrap();
         let assignment = vec![(TopicPartition::new(TOPIC, 0), start)];
         Consumer::start(self.cluster().await, options, assignment).await.unwrap()
+    }
+
+    /// Holds back the answers of node 1 to produce and fetch requests, until the result is dropped.
+    async fn stall(&self) -> OwnedMutexGuard<()> {
+        let stall = Arc::clone(&self.state.lock().stall);
+        self.state.lock().requested.clear();
+        stall.lock_owned().await
+    }
+
+    async fn until_requested(&self, node: i32) {
+        until("a request", async || self.state.lock().requested.contains(&node).then_some(()))
+            .await;
+    }
+
+    async fn elect(&self, leader: i32, client: &Cluster) {
+        self.state.lock().leader = leader;
+        self.state.lock().epoch += 1;
+        client.refresh(Some(&[TOPIC.into()]), false).await.unwrap();
     }
 
     async fn end(self) {
@@ -621,4 +656,60 @@ async fn schemas_without_a_leader_do_not_pass_for_an_empty_registry() {
     let failure = Cluster::connect(options).await.unwrap().span_of_schemas().await.unwrap_err();
     assert_eq!(failure.code(), Some(ErrorCode::LeaderNotAvailable));
     script.end().await;
+}
+
+#[tokio::test]
+async fn batch_that_cannot_be_sent_does_not_overtake_those_in_flight() {
+    let broker = Script::start(&[Fault::Refuse(ErrorCode::NotLeaderOrFollower)]).await;
+    let (cluster, stall) = (broker.cluster().await, broker.stall().await);
+    let properties = Properties::from_pairs(&["linger.ms=0".to_owned()]).unwrap();
+    let options = ProducerOptions::from_properties(&properties).unwrap();
+    let mut producer = Producer::new(Arc::clone(&cluster), options, Box::new(drop));
+    let record =
+        |value| ProducerRecord { value: Some(Bytes::from_static(value)), ..Default::default() };
+    producer.send(&TOPIC.into(), record(b"0")).await.unwrap();
+    broker.until_requested(1).await;
+    // No address is known of that one.
+    broker.elect(3, &cluster).await;
+    producer.send(&TOPIC.into(), record(b"1")).await.unwrap();
+    broker.elect(2, &cluster).await;
+    drop(stall);
+    producer.close().await;
+    assert_eq!(broker.stored(), [0, 1]);
+    broker.end().await;
+}
+
+#[tokio::test]
+async fn position_that_was_reset_to_the_end_is_not_reset_again() {
+    let broker = Script::start(&[]).await;
+    let options = ConsumerOptions::from_properties(&Properties::default()).unwrap();
+    let at = |offset| {
+        let position = Committed { offset: Offset(offset), leader_epoch: LeaderEpoch::NONE };
+        Offsets::from([(TopicPartition::new(TOPIC, 0), position)])
+    };
+    let mut consumer =
+        SeekingConsumer::start(broker.cluster().await, options, at(99)).await.unwrap();
+    tokio::time::timeout(PATIENCE, consumer.fill()).await.expect("the reset").unwrap();
+    assert_eq!(consumer.positions(), &at(0));
+    broker.end().await;
+}
+
+/// Its aborted transactions would be those from the older offset on, and hide committed records.
+#[tokio::test]
+async fn answer_to_a_fetch_that_another_leader_has_answered_is_dropped() {
+    let broker = Script::start(&[]).await;
+    broker.produce(1, &[]).await;
+    let (cluster, stall) = (broker.cluster().await, broker.stall().await);
+    let options = ConsumerOptions::from_properties(&Properties::default()).unwrap();
+    let start = vec![(TopicPartition::new(TOPIC, 0), Start::At(Offset::ZERO))];
+    let mut consumer = Consumer::start(Arc::clone(&cluster), options, start).await.unwrap();
+    tokio::select! {
+        biased;
+        _ = consumer.fill() => panic!("node 1 has answered"),
+        () = broker.until_requested(1) => broker.elect(2, &cluster).await,
+    }
+    assert_eq!(next(&mut consumer).await, (0, 0));
+    drop(stall);
+    assert!(tokio::time::timeout(Duration::from_millis(200), consumer.fill()).await.is_err());
+    broker.end().await;
 }

@@ -40,7 +40,8 @@ pub(crate) struct Fetched {
     pub(crate) aborted: Vec<(ProducerId, Offset)>,
 }
 
-type FetchOutcome = (NodeId, BTreeSet<TopicPartition>, Result<FetchResponse, ClientFailure>);
+type FetchOffsets = BTreeMap<TopicPartition, Offset>;
+type FetchOutcome = (NodeId, FetchOffsets, Result<FetchResponse, ClientFailure>);
 
 #[derive(Debug)]
 pub(super) struct Fetcher {
@@ -51,6 +52,8 @@ pub(super) struct Fetcher {
     fetched: VecDeque<Fetched>,
     in_flight: JoinSet<FetchOutcome>,
     busy_leaders: BTreeSet<NodeId>,
+    /// The positions that were chosen because the old ones were not in the log, until somebody takes note.
+    pub(super) resets: FetchOffsets,
 }
 
 /// The next position to read in a partition.
@@ -80,6 +83,7 @@ impl Fetcher {
             fetched: VecDeque::new(),
             in_flight: JoinSet::new(),
             busy_leaders: BTreeSet::new(),
+            resets: BTreeMap::new(),
         }
     }
 
@@ -142,15 +146,15 @@ impl Fetcher {
             }
             let request = self.request(&partitions);
             let (cluster, memory) = (self.cluster.clone(), self.options.memory.clone());
-            let names = partitions.into_iter().map(|(topic_partition, _)| topic_partition);
-            let names: BTreeSet<TopicPartition> = names.collect();
+            let with_offset = |(name, _)| self.positions.get(&name).map(|at| (name, at.offset));
+            let offsets: FetchOffsets = partitions.into_iter().filter_map(with_offset).collect();
             self.busy_leaders.insert(leader);
             self.in_flight.spawn(async move {
                 let response = match memory {
                     Some(memory) => fetch_within(&memory, &cluster, leader, request).await,
                     None => fetch(&cluster, leader, &request).await,
                 };
-                (leader, names, response)
+                (leader, offsets, response)
             });
         }
         has_orphans
@@ -232,7 +236,7 @@ impl Fetcher {
     /// Maps the partitions of a response to the names in the request.
     fn by_name(
         &self,
-        requested: &BTreeSet<TopicPartition>,
+        requested: &FetchOffsets,
         response: FetchResponse,
     ) -> Vec<(TopicPartition, PartitionData)> {
         let metadata = self.cluster.metadata();
@@ -247,7 +251,9 @@ impl Fetcher {
             for data in topic.partitions {
                 let partition = PartitionId(data.partition_index);
                 let topic_partition = TopicPartition { topic: name.clone(), partition };
-                if requested.contains(&topic_partition) {
+                // After a leader change two fetches may be in flight. The first answer has moved the position.
+                let position = self.positions.get(&topic_partition);
+                if position.is_some_and(|at| requested.get(&topic_partition) == Some(&at.offset)) {
                     named.push((topic_partition, data));
                 }
             }
@@ -265,12 +271,15 @@ impl Fetcher {
         // The leader's log ends before this position: it was truncated in an unclean election.
         if data.diverging_epoch.end_offset >= 0 {
             let end = Offset(data.diverging_epoch.end_offset);
-            eprintln!(
-                "WARN {topic_partition} was truncated at offset {end}: reading goes on from there \
-                 instead of {}",
-                position.offset
-            );
-            *position = Position { offset: end, last_epoch: LeaderEpoch::NONE };
+            let (before, what) =
+                (position.offset, format!("{topic_partition} was truncated at offset {end}"));
+            self.reset_to(topic_partition, end);
+            // As Kafka's LogTruncationException.
+            if self.options.reset == Reset::None {
+                let code = ErrorCode::OffsetOutOfRange;
+                return Err(ClientFailure::Refused { code, message: Some(what) });
+            }
+            eprintln!("WARN {what}: reading goes on from there instead of {before}");
             return Ok(());
         }
         let records = data.records.unwrap_or_default().held;
@@ -307,9 +316,17 @@ impl Fetcher {
             }
         };
         let offset = list_offset(&self.cluster, topic_partition, to, &self.options).await?;
+        self.reset_to(topic_partition.clone(), offset);
+        Ok(())
+    }
+
+    fn reset_to(&mut self, topic_partition: TopicPartition, offset: Offset) {
         let position = Position { offset, last_epoch: LeaderEpoch::NONE };
         self.positions.insert(topic_partition.clone(), position);
-        Ok(())
+        self.resets.insert(topic_partition.clone(), offset);
+        // This ends the wait for records, so that the caller learns of it.
+        let (records, aborted) = Default::default();
+        self.fetched.push_back(Fetched { topic_partition, from: offset, records, aborted });
     }
 
     /// Refreshes the leaders. It is no error if no broker answers: the cluster may come back.

@@ -8,7 +8,7 @@ use crate::consumer::{Consumer, Start};
 use crate::error::ClientFailure;
 use crate::groups::offsets::{Committed, Offsets};
 use crate::options::ConsumerOptions;
-use ottla_types::TopicPartition;
+use ottla_types::{LeaderEpoch, TopicPartition};
 
 #[derive(Debug)]
 pub struct SeekingConsumer {
@@ -53,6 +53,7 @@ impl SeekingConsumer {
     /// Goes on at other positions. Partitions that are not its own are left out. It also starts
     /// again after an error.
     pub async fn seek(&mut self, to: &Offsets) -> Result<(), ClientFailure> {
+        self.adopt_resets();
         for (partition, position) in &mut self.positions {
             if let Some(wanted) = to.get(partition) {
                 *position = *wanted;
@@ -64,10 +65,25 @@ impl SeekingConsumer {
     /// Waits for more records; forever if there are no partitions. May be dropped and called
     /// again.
     pub async fn fill(&mut self) -> Result<(), ClientFailure> {
+        self.fill_or_reset().await.map(drop)
+    }
+
+    /// Does the same, and returns the positions that were reset meanwhile.
+    pub(super) async fn fill_or_reset(&mut self) -> Result<Offsets, ClientFailure> {
         match &mut self.consumer {
-            Some(consumer) => consumer.fill().await,
+            Some(consumer) => consumer.fill().await?,
             None => std::future::pending().await,
         }
+        Ok(self.adopt_resets())
+    }
+
+    /// From the old position, a second reset to the end would skip what has come since the first.
+    fn adopt_resets(&mut self) -> Offsets {
+        let resets = self.consumer.iter_mut().flat_map(|it| std::mem::take(&mut it.fetcher.resets));
+        let at = |offset| Committed { offset, leader_epoch: LeaderEpoch::NONE };
+        let resets: Offsets = resets.map(|(partition, offset)| (partition, at(offset))).collect();
+        self.positions.extend(resets.clone());
+        resets
     }
 
     /// Drops the records that were not taken yet. They are fetched again when they are wanted.

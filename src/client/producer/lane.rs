@@ -61,6 +61,12 @@ struct InFlight {
     response: BoxFuture<'static, Result<Offset, ClientFailure>>,
 }
 
+impl InFlight {
+    fn failed(batch: SealedBatch, failure: ClientFailure) -> Self {
+        Self { batch, response: std::future::ready(Err(failure)).boxed() }
+    }
+}
+
 struct LeaderConnection {
     leader: NodeId,
     epoch: LeaderEpoch,
@@ -168,7 +174,10 @@ impl Lane {
         batch.attempts += 1;
         match self.transmit(&batch).await {
             Ok(response) => self.in_flight.push_back(InFlight { batch, response }),
-            Err(failure) => self.recover(batch, failure).await,
+            Err(failure) => {
+                self.in_flight.push_back(InFlight::failed(batch, failure));
+                self.recover().await;
+            }
         }
     }
 
@@ -231,14 +240,17 @@ impl Lane {
         let Some(InFlight { batch, .. }) = self.in_flight.pop_front() else { return };
         match outcome {
             Ok(offset) => self.delivered(batch, offset),
-            Err(failure) => self.recover(batch, failure).await,
+            Err(failure) => {
+                self.in_flight.push_front(InFlight::failed(batch, failure));
+                self.recover().await;
+            }
         }
     }
 
     /// Handles a failure. Awaits all answers in flight, decides about each batch, and queues those
     /// to be sent again before everything else.
-    async fn recover(&mut self, first: SealedBatch, failure: ClientFailure) {
-        let mut failed = vec![(first, judge(Err(failure)))];
+    async fn recover(&mut self) {
+        let mut failed = Vec::new();
         while let Some(InFlight { batch, response }) = self.in_flight.pop_front() {
             failed.push((batch, judge(response.await)));
         }

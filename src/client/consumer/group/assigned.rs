@@ -61,7 +61,8 @@ impl AssignedConsumer {
             self.commit().await?;
         }
         while self.consumer.peek().is_none() {
-            self.consumer.fill().await?;
+            let resets = self.consumer.fill_or_reset().await?;
+            self.moved(&resets);
         }
         Ok(())
     }
@@ -90,9 +91,13 @@ impl AssignedConsumer {
 
     /// Goes on at other positions.
     pub async fn seek(&mut self, to: &Offsets) -> Result<(), ClientFailure> {
+        self.moved(to);
+        self.consumer.seek(to).await
+    }
+
+    fn moved(&mut self, to: &Offsets) {
         self.returned.retain(|partition, _| !to.contains_key(partition));
         self.uncommitted.extend(to.clone());
-        self.consumer.seek(to).await
     }
 
     /// Marks the returned records as handled, so that they may be committed.

@@ -83,7 +83,10 @@ impl Reading {
 
     /// Goes on at other positions.
     pub(super) async fn seek(&mut self, to: &Offsets) -> Result<(), ClientFailure> {
-        self.progress.moved(to);
+        // The others may have gone to another member, whose commits must stay.
+        let mut own = to.clone();
+        own.retain(|partition, _| self.positions().contains_key(partition));
+        self.progress.moved(&own);
         self.consumer.seek(to).await
     }
 
@@ -110,7 +113,9 @@ impl Reading {
             },
             () = commits => Event::CommitDue,
             _ = self.looks.tick() => Event::CheckMetadata,
-            outcome = self.consumer.fill() => Event::Filled(outcome),
+            resets = self.consumer.fill_or_reset() => {
+                Event::Filled(resets.map(|resets| self.progress.moved(&resets)))
+            }
         }
     }
 
