@@ -1,6 +1,8 @@
 //! Dialogues with a node that is a whole cluster in memory.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 
 use crate::tests::Served;
@@ -305,5 +307,62 @@ async fn cross_site_requests_to_the_rest_proxy_are_refused() {
         ],
     )
     .await;
+    served.stop().await;
+}
+
+const INSTANCE: &str = "/consumers/g/instances/i";
+const FIRST_PARTITION: &str = r#"{"partitions":[{"topic":"t","partition":0}]}"#;
+
+/// An instance with these settings, to which partition 0 of two is assigned. One record is produced there afterwards.
+async fn with_assigned_instance(settings: &str) -> Served {
+    let served = with_topic(2).await;
+    let settings = format!(r#"{{"format":"json","name":"i",{settings}}}"#);
+    let dialogue = [
+        ("POST /consumers/g", PLAIN, &*settings, 200, "base_uri"),
+        (&format!("POST {INSTANCE}/assignments"), PLAIN, FIRST_PARTITION, 204, ""),
+        ("POST /topics/t/partitions/0", JSON, r#"{"records":[{"value":1}]}"#, 200, "\"offset\":0"),
+    ];
+    talk(&served, &dialogue).await;
+    served
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn consumer_instance_commits_no_record_of_a_response_that_is_not_sent_yet() {
+    for (method, path, status) in
+        [("POST", "/offsets", 200), ("DELETE", "/subscription", 204), ("DELETE", "", 204)]
+    {
+        let served =
+            with_assigned_instance(r#""auto.offset.reset":"earliest","fetch.min.bytes":9999"#)
+                .await;
+        let records = format!("GET {INSTANCE}/records?timeout=30000");
+        let mut waiting = Box::pin(served.send(&records, "", ""));
+        assert!(tokio::time::timeout(Duration::from_millis(500), &mut waiting).await.is_err());
+        let dialogue = [
+            (&*format!("{method} {INSTANCE}{path}"), "", "", status, ""),
+            (
+                "POST /consumers/g",
+                PLAIN,
+                r#"{"name":"next","auto.offset.reset":"earliest"}"#,
+                200,
+                "",
+            ),
+            ("POST /consumers/g/instances/next/assignments", PLAIN, FIRST_PARTITION, 204, ""),
+            ("GET /consumers/g/instances/next/records?timeout=20000", "", "", 200, "\"offset\":0"),
+        ];
+        talk(&served, &dialogue).await;
+        drop(waiting);
+        served.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn consumer_instance_skips_nothing_in_a_partition_that_stays_assigned() {
+    let served = with_assigned_instance(r#""auto.offset.reset":"latest""#).await;
+    let both = r#"{"partitions":[{"topic":"t","partition":0},{"topic":"t","partition":1}]}"#;
+    let dialogue = [
+        (&*format!("POST {INSTANCE}/assignments"), PLAIN, both, 204, ""),
+        (&format!("GET {INSTANCE}/records?timeout=20000"), "", "", 200, "\"offset\":0"),
+    ];
+    talk(&served, &dialogue).await;
     served.stop().await;
 }

@@ -166,6 +166,12 @@ impl Instance {
             match self.event(&mut response, &mut commands, &mut stopping).await {
                 Event::Command(Some(command)) => {
                     self.last_used = self.now();
+                    if !matches!(command, Command::Read(_))
+                        && let Some(unsent) = response.as_mut().filter(|it| !it.is_empty())
+                    {
+                        // The command may commit or move the positions, and the client has not seen these records.
+                        self.rewind(&unsent.clear()).await;
+                    }
                     if !matches!(command, Command::Do(_)) {
                         // The older request has waited long enough.
                         self.send(response.take());
@@ -311,9 +317,14 @@ impl Instance {
                 self.memory.pressure.during(written).await
             }
         };
-        if outcome.is_err()
-            && let Err(failure) = self.source.seek(&firsts).await
-        {
+        if outcome.is_err() {
+            self.rewind(&firsts).await;
+        }
+    }
+
+    /// Fetches anew, from `firsts` on in those partitions. The next request for records is told of a failure.
+    async fn rewind(&mut self, firsts: &Offsets) {
+        if let Err(failure) = self.source.seek(firsts).await {
             self.failure = Some(failure.into());
         }
     }
@@ -334,9 +345,7 @@ impl Instance {
             }
         }
         self.is_resting = true;
-        if let Err(failure) = self.source.seek(&Offsets::new()).await {
-            self.failure = Some(failure.into());
-        }
+        self.rewind(&Offsets::new()).await;
     }
 
     /// Joins the group to read topics.
@@ -371,18 +380,25 @@ impl Instance {
         }
     }
 
-    /// Reads these partitions, without joining the group.
+    /// Reads these partitions, without joining the group. Those that it reads already keep their positions.
     pub async fn assign(&mut self, partitions: BTreeSet<TopicPartition>) -> Result<(), RestError> {
         if matches!(self.source, Source::Member(_)) {
             return Err(exclusive());
         }
-        self.stop_reading().await;
+        let mut source = Source::Nothing;
         if !partitions.is_empty() {
+            // As in Kafka. Without a committed offset they would skip to their ends.
+            let mut kept = self.positions();
+            kept.retain(|partition, _| partitions.contains(partition));
             let Settings { reading, group, .. } = self.settings.clone();
             let cluster = Arc::clone(&self.cluster);
-            let consumer = AssignedConsumer::start(cluster, reading, &group, partitions).await?;
-            self.source = Source::Assigned(Box::new(consumer));
+            let mut consumer =
+                AssignedConsumer::start(cluster, reading, &group, partitions).await?;
+            consumer.seek(&kept).await?;
+            source = Source::Assigned(Box::new(consumer));
         }
+        self.stop_reading().await;
+        self.source = source;
         Ok(())
     }
 

@@ -195,6 +195,13 @@ impl Response {
         Ok(())
     }
 
+    /// Empties it. Returns the first record that it had from each partition.
+    pub fn clear(&mut self) -> Offsets {
+        (self.json, self.size_bytes, self.quiet) = (vec![b'['], 0, None);
+        self.reservation.resize(0);
+        std::mem::take(&mut self.firsts)
+    }
+
     /// Hands it to its connection. Returns none if it has no records that the client could miss.
     pub fn send(mut self) -> Option<Unconfirmed> {
         self.json.push(b']');
