@@ -9,7 +9,33 @@ use ottla_node::seams::Seams;
 use ottla_record::BatchBuilder;
 use ottla_schema::registry::Change;
 use ottla_storage::{MemoryDisk, ThreadOffload};
+use ottla_types::testing::until;
 use ottla_types::{Offset, TopicPartition};
+
+fn registration(subject: &str) -> Change {
+    let schema = serde_json::from_str(r#"{"schema": "\"int\""}"#).unwrap();
+    Change::Register { subject: subject.to_owned(), schema, normalize: false, force: false }
+}
+
+#[tokio::test]
+async fn schema_that_the_log_has_lost_is_written_again() {
+    let node = Node::start_with(seams(), "").await;
+    let register = |subject| node.server().schemas().change(registration(subject));
+    register("kept-value").await.unwrap();
+    let replicas = node.server().replicas().unwrap();
+    let log = replicas.partition(&TopicPartition::new(SCHEMAS, 0)).unwrap().log();
+    let kept = log.log_end_offset();
+    register("lost-value").await.unwrap();
+    // The view is then ahead of the log, as after an unclean election.
+    log.truncate_to_blocking(kept).unwrap();
+    let written = async {
+        until("the schema's record", async || (log.log_end_offset() > kept).then_some(())).await;
+        // The leader knows nothing of the truncation, and takes this offset for committed already.
+        log.set_high_watermark(log.log_end_offset());
+    };
+    tokio::join!(register("lost-value"), written).0.unwrap();
+    node.stop().await;
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn with_flush_messages_1_a_known_schema_is_acknowledged_only_after_the_sync() {
@@ -17,12 +43,7 @@ async fn with_flush_messages_1_a_known_schema_is_acknowledged_only_after_the_syn
     let offload = Arc::new(ThreadOffload::start("test", 4).unwrap());
     let seams = Seams { disk: Arc::new(disk.clone()), offload, ..seams() };
     let node = Node::start_with(seams, "log.flush.interval.messages=1\n").await;
-    let register = || {
-        let schema = serde_json::from_str(r#"{"schema": "\"int\""}"#).unwrap();
-        let subject = "orders-value".to_owned();
-        let change = Change::Register { subject, schema, normalize: false, force: false };
-        node.server().schemas().change(change)
-    };
+    let register = || node.server().schemas().change(registration("orders-value"));
     let known = register().await.unwrap();
 
     let replicas = node.server().replicas().unwrap();

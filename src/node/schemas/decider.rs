@@ -60,7 +60,9 @@ impl Decider {
                 partition.leadership_epoch().ok_or(ErrorCode::NotLeaderOrFollower)?;
             let end = partition.log().log_end_offset();
             // The view has only what is committed. So this also waits for earlier records to be.
-            if !self.schemas.reached(end).await {
+            // A view beyond the log's end is from before an unclean election, and is about to be read anew.
+            let is_current = |applied| (end..=partition.log().log_end_offset()).contains(&applied);
+            if !self.schemas.until(|applied| applied.is_some_and(is_current)).await {
                 return Err(ErrorCode::RequestTimedOut);
             }
             let (registry, change) = (self.schemas.view(), change.clone());

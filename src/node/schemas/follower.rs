@@ -8,7 +8,7 @@ use super::Schemas;
 use crate::gate::Gate;
 use ottla_client::ClientFailure;
 use ottla_client::consumer::{Consumer, Start};
-use ottla_client::options::ConsumerOptions;
+use ottla_client::options::{ConsumerOptions, Reset};
 use ottla_client::properties::Properties;
 use ottla_metadata::topic_name::SCHEMAS;
 use ottla_schema::registry::{Record, Registry};
@@ -59,8 +59,10 @@ impl Schemas {
     async fn read(&self) -> Result<std::convert::Infallible, ClientFailure> {
         let topic_partition = TopicPartition::new(SCHEMAS, 0);
         let cluster = self.client.cluster()?;
-        let options = ConsumerOptions::from_properties(&Properties::default())
+        let mut options = ConsumerOptions::from_properties(&Properties::default())
             .map_err(|error| ClientFailure::Batch(error.to_string()))?;
+        // After an unclean election the view has schemas that the log has lost. The error has it read anew.
+        options.reset = Reset::None;
         let Range { start: mut position, end } = cluster.span_of_schemas().await?;
         let mut registry = Registry::default();
         let start = vec![(topic_partition.clone(), Start::At(position))];
