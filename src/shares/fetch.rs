@@ -315,9 +315,10 @@ impl ShareFetch {
     fn leave(&mut self) {
         let Some(number) = self.number.take() else { return };
         for attachment in self.partitions.iter().filter_map(|it| it.attachment.as_ref()) {
-            let ends = attachment.partition.ends(&self.settings);
             let mut state = attachment.partition.state();
             state.fetches.remove(&number);
+            // Not before now: until here, new records woke only this fetch.
+            let ends = attachment.partition.ends(&self.settings);
             if state.offer(ends, &self.settings).is_some() {
                 state.wake_next_fetch();
             }

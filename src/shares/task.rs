@@ -161,28 +161,35 @@ impl Task {
     async fn first_offset(&self) -> Result<Offset, Closed> {
         let Task { context, partition, .. } = self;
         let settings = context.settings(&partition.key.group);
-        let mut timestamp = match settings.offset_reset {
-            OffsetReset::Earliest => ListOffset::EARLIEST,
-            OffsetReset::Latest => ListOffset::LATEST,
-            OffsetReset::ByDuration(back) => {
-                let back = i64::try_from(back.as_millis()).unwrap_or(i64::MAX);
-                // By a clock that is ahead, the group would skip its backlog for good.
-                loop {
-                    match context.clock.expiry_time() {
-                        Some(now) => break TimestampMs(now.0.saturating_sub(back).max(0)),
-                        None => sleep(PAUSE).await,
-                    }
-                }
+        // The middle of an open transaction is no place to begin for a group that reads what is committed.
+        let caller = ListOffsetCaller::Consumer(isolation(&settings));
+        let back = match settings.offset_reset {
+            OffsetReset::Earliest => return self.list_offset(ListOffset::EARLIEST, caller).await,
+            OffsetReset::Latest => return self.list_offset(ListOffset::LATEST, caller).await,
+            OffsetReset::ByDuration(back) => i64::try_from(back.as_millis()).unwrap_or(i64::MAX),
+        };
+        // By a clock that is ahead, the group would skip its backlog for good.
+        let since = loop {
+            match context.clock.expiry_time() {
+                Some(now) => break TimestampMs(now.0.saturating_sub(back).max(0)),
+                None => sleep(PAUSE).await,
             }
         };
-        // The middle of an open transaction is no place to begin for a group that reads what is committed.
-        let isolation = isolation(&settings);
+        // Before the search: records that come during it are within the duration.
+        let end = self.list_offset(ListOffset::LATEST, caller).await?;
+        let found = self.list_offset(since, caller).await?;
+        Ok(if found == Offset::UNKNOWN { end } else { found })
+    }
+
+    async fn list_offset(
+        &self,
+        timestamp: TimestampMs,
+        caller: ListOffsetCaller,
+    ) -> Result<Offset, Closed> {
+        let Task { context, partition, .. } = self;
+        let wanted = ListOffset { timestamp, current_leader_epoch: partition.leader_epoch, caller };
         loop {
-            let caller = ListOffsetCaller::Consumer(isolation);
-            let wanted =
-                ListOffset { timestamp, current_leader_epoch: partition.leader_epoch, caller };
             match context.replicas.list_offset(partition.replica.topic_partition(), wanted).await {
-                Ok(listed) if listed.offset == Offset::UNKNOWN => timestamp = ListOffset::LATEST,
                 Ok(listed) => return Ok(listed.offset),
                 Err(ErrorCode::OffsetNotAvailable | ErrorCode::RequestTimedOut) => {
                     sleep(PAUSE).await

@@ -20,6 +20,7 @@
 //! - `searching`: a search finds the same, wherever it is interrupted
 //! - `share_fetches`: share sessions, long polls and dead letters
 //! - `share_sleepers`: delays, back-off and the order of keys; `sleeper_queue`: their node and its members
+//! - `share_start`: where a new share group begins
 //! - `share_state`: the durable state of share partitions, as another broker uses it
 //! - `streams_groups`: their internal topics, rights, failover and large descriptions
 //! - `takeovers`: the first requests to a coordinator that was just named
@@ -52,6 +53,7 @@ mod searching;
 mod share_fetches;
 mod share_requests;
 mod share_sleepers;
+mod share_start;
 mod share_state;
 mod share_successes;
 mod sleeper_queue;

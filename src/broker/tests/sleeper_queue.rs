@@ -16,6 +16,9 @@ use ottla_protocol::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition,
     AlterShareGroupOffsetsRequestTopic,
 };
+use ottla_protocol::messages::delete_share_group_offsets::{
+    DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequestTopic,
+};
 use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use ottla_protocol::messages::share_acknowledge::{
     AcknowledgementBatch, ShareAcknowledgePartition, ShareAcknowledgeRequest, ShareAcknowledgeTopic,
@@ -23,6 +26,7 @@ use ottla_protocol::messages::share_acknowledge::{
 use ottla_protocol::messages::share_fetch::{
     ShareFetchPartition, ShareFetchRequest, ShareFetchTopic,
 };
+use ottla_protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
 use ottla_protocol::own::alter_sleepers::{AlterSleepersRequest, AlterSleepersResponse};
 use ottla_protocol::own::describe_share_partitions::{
     DescribeSharePartitionsRequest, DescribedSharePartition, RequestedSharePartition,
@@ -136,6 +140,26 @@ impl Queue {
         };
         let response = self.admin.call(&request).await.unwrap();
         assert_eq!((response.error_code, response.responses[0].partitions[0].error_code), (0, 0));
+    }
+
+    /// Deletes the group's offsets, so that the next fetch of `worker` finds its start by `offset_reset`.
+    pub async fn start_anew_at(&self, offset_reset: &str) {
+        self.set("share.auto.offset.reset", offset_reset).await;
+        let topics = vec![DeleteShareGroupOffsetsRequestTopic { topic_name: TOPIC.into() }];
+        let deletion = DeleteShareGroupOffsetsRequest { group_id: GROUP.into(), topics };
+        assert_eq!(self.admin.call(&deletion).await.unwrap().responses[0].error_code, 0);
+        let mut heartbeat = ShareGroupHeartbeatRequest {
+            group_id: GROUP.into(),
+            member_id: "worker".into(),
+            subscribed_topic_names: Some(vec![TOPIC.into()]),
+            ..Default::default()
+        };
+        until("an assignment", async || {
+            let response = self.admin.call(&heartbeat).await.unwrap();
+            heartbeat.member_epoch = response.member_epoch;
+            response.assignment.filter(|it| !it.topic_partitions.is_empty())
+        })
+        .await;
     }
 
     /// Produces one compressed batch.

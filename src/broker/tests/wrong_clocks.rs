@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::configs::set;
 use super::coordinators::{coordinates_group, coordinates_transactions};
 use super::deleting::create;
-use super::sleeper_queue::{GROUP, Queue, TOPIC};
+use super::sleeper_queue::Queue;
 use super::world::{Node, seams};
 use crate::Server;
 use ottla_config::BrokerConfig;
@@ -16,9 +16,6 @@ use ottla_log::Log;
 use ottla_net::HostPort;
 use ottla_net::client::{ClientOptions, Connection};
 use ottla_node::seams::Seams;
-use ottla_protocol::messages::delete_share_group_offsets::{
-    DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequestTopic,
-};
 use ottla_protocol::messages::describe_transactions::DescribeTransactionsRequest;
 use ottla_protocol::messages::init_producer_id::InitProducerIdRequest;
 use ottla_protocol::messages::offset_commit::{
@@ -26,7 +23,6 @@ use ottla_protocol::messages::offset_commit::{
 };
 use ottla_protocol::messages::offset_fetch::OffsetFetchRequest;
 use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use ottla_protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
 use ottla_record::{BatchBuilder, batches};
 use ottla_types::clock::SystemClock;
 use ottla_types::testing::until;
@@ -297,22 +293,7 @@ async fn share_group_that_starts_by_duration_skips_nothing_for_a_wrong_clock() {
     queue.move_clock(MONTH_MS);
     queue.produce(&[("after the jump", 0, 1)]).await;
 
-    queue.set("share.auto.offset.reset", "by_duration:PT3M").await;
-    let topics = vec![DeleteShareGroupOffsetsRequestTopic { topic_name: TOPIC.into() }];
-    let deletion = DeleteShareGroupOffsetsRequest { group_id: GROUP.into(), topics };
-    assert_eq!(queue.admin.call(&deletion).await.unwrap().responses[0].error_code, 0);
-    let mut heartbeat = ShareGroupHeartbeatRequest {
-        group_id: GROUP.into(),
-        member_id: "worker".into(),
-        subscribed_topic_names: Some(vec![TOPIC.into()]),
-        ..Default::default()
-    };
-    until("an assignment", async || {
-        let response = queue.admin.call(&heartbeat).await.unwrap();
-        heartbeat.member_epoch = response.member_epoch;
-        response.assignment.filter(|it| !it.topic_partitions.is_empty())
-    })
-    .await;
+    queue.start_anew_at("by_duration:PT3M").await;
     assert_eq!(queue.member("worker").await.fetch(1).await.acquired, [(1, 1, 1)]);
     queue.node.stop().await;
 }
