@@ -56,6 +56,12 @@ impl CatalogGate {
         Ok(())
     }
 
+    /// Calls `change` while no batch is being filled.
+    pub(crate) fn between_batches<T>(&self, change: impl FnOnce() -> T) -> T {
+        let _applied = self.applied.lock();
+        change()
+    }
+
     pub(crate) fn catalog(&self) -> &dyn Catalog {
         &*self.catalog
     }

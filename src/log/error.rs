@@ -356,6 +356,9 @@ pub enum CopyError {
     /// The copy cannot be truncated where it differs.
     #[error(transparent)]
     Truncate(#[from] TruncateError),
+    /// The copy has to begin again.
+    #[error("the log was compacted or repaired while it was copied")]
+    Outdated,
     /// The copy is not complete.
     #[error("the copy ends at {end}, the log at {source_end}")]
     Behind {

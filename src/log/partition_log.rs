@@ -49,6 +49,8 @@ pub(crate) struct Writer {
     pub(crate) verifications: Verifications,
     /// Time at which the active segment was created or opened.
     pub(crate) active_since: TimestampMs,
+    /// In a future log, the source's `rewrites` when the copy began. None if it began in an earlier run.
+    pub(crate) source_rewrites: Option<u64>,
 }
 
 /// The turn to remove or replace records of a log: retention, truncation and compaction take it. They hold it while the
@@ -170,6 +172,10 @@ pub struct Log {
     /// True while a future log is being filled from this one: the cleaner waits until the future
     /// log has taken its place.
     pub(crate) is_copied: AtomicBool,
+    /// See [`Log::pause_compaction`].
+    pub(crate) compaction_pauses: AtomicU64,
+    /// Incremented before and after compaction, or the repair of a compacted log, publishes other records.
+    pub(crate) rewrites: AtomicU64,
     /// See [`Log::is_stand_in`].
     pub(crate) is_stand_in: AtomicBool,
     /// Its entry in [`DirectoryShared::log_ends`].
@@ -298,6 +304,7 @@ impl Log {
                 producers: parts.producers,
                 verifications: Verifications::new(OPENED_LOGS.fetch_add(1, Ordering::Relaxed)),
                 active_since: now,
+                source_rewrites: None,
             }),
             epochs: RwLock::new(parts.epochs),
             transactions: Mutex::new(parts.transactions),
@@ -332,6 +339,8 @@ impl Log {
             names: NameSyncs::default(),
             is_replacing: AtomicBool::new(false),
             is_copied: AtomicBool::new(false),
+            compaction_pauses: AtomicU64::new(0),
+            rewrites: AtomicU64::new(0),
             is_stand_in: AtomicBool::new(parts.is_stand_in),
             end_entry: EntryPosition::default(),
             recovery: parts.summary,
@@ -472,6 +481,14 @@ impl Log {
         }
     }
 
+    /// Replaces the transactions, and the last stable offset with them.
+    pub(crate) fn set_transactions(&self, transactions: Transactions) {
+        let mut current = self.transactions.lock();
+        *current = transactions;
+        current.replicated_to(self.high_watermark());
+        self.publish_first_unstable(&current);
+    }
+
     pub(crate) fn publish_first_unstable(&self, transactions: &Transactions) {
         let first = transactions.first_unstable().map_or(i64::MAX, |offset| offset.0);
         self.ends.first_unstable.store(first, Ordering::Release);
@@ -479,9 +496,11 @@ impl Log {
 
     /// The end of what readers of committed data may read.
     pub fn last_stable_offset(&self) -> Offset {
+        // This comes first: a transaction is known as open before the high watermark passes its records.
+        let high_watermark = self.high_watermark();
         let first_unstable = Offset(self.ends.first_unstable.load(Ordering::Acquire));
         // A transaction may have begun before the first record that is left of it.
-        self.high_watermark().min(first_unstable.max(self.log_start_offset()))
+        high_watermark.min(first_unstable.max(self.log_start_offset()))
     }
 
     /// Everything below this offset is on the device.

@@ -128,9 +128,6 @@ impl Replicas {
             }
             None => self.create(image, replica, config.clone()).await?,
         };
-        for any in self.online_directories() {
-            any.forget_missing(&replica.topic_partition).await?;
-        }
         let (context, proposals) = (Arc::clone(&self.context), self.proposals.clone());
         let partition = Partition::new(log, context, proposals, &config, &throttled);
         partition.follow_mirror(&image.mirrors).await;
@@ -170,6 +167,26 @@ impl Replicas {
         }
     }
 
+    /// Lets the other directories forget the replica, if the metadata names the one in which it lies. Until then only they
+    /// could tell a start without that one that a log is missing.
+    pub(super) async fn forget_earlier_places(&self, image: &Image, partition: &Partition) {
+        let name = partition.topic_partition();
+        let recorded = image.partition(name).and_then(|it| it.directory_of(self.context.node));
+        if recorded
+            .is_some_and(|it| it == DirectoryId::ZERO || it == partition.log().directory_id())
+        {
+            self.forget_missing(name).await;
+        }
+    }
+
+    async fn forget_missing(&self, name: &TopicPartition) {
+        for directory in self.online_directories() {
+            if let Err(error) = directory.forget_missing(name).await {
+                tracing::warn!(partition = %name, %error, "a catalog still lists a log that is gone");
+            }
+        }
+    }
+
     /// Finds the replica's log. A log of that name with another topic id belongs to a topic that is
     /// gone. A second log is an older one that came back with its directory, and may be the last copy
     /// of its records. Both are set aside.
@@ -183,8 +200,10 @@ impl Replicas {
         for directory in self.online_directories() {
             let Some(log) = directory.log(name) else { continue };
             if log.topic_id() == replica.topic_id {
-                if log.moving_to().is_some() {
-                    return Err(HostError::Offline);
+                match log.moving_to() {
+                    Some(to) if self.is_offline_here(to) => return Err(HostError::Offline),
+                    Some(_) => log.settle_as_stand_in().await?,
+                    None => {}
                 }
                 found.push((Arc::clone(directory), log));
             } else {
@@ -300,6 +319,10 @@ impl Replicas {
         removed.iter().for_each(|removed| self.let_go(removed));
         for removed in removed {
             let name = &removed.topic_partition;
+            // A move knows replicas by name. It must neither meet a re-created topic's, nor leave its notes to it.
+            self.moves.until_turn_is_over(name).await;
+            self.let_go(removed);
+            self.forget_missing(name).await;
             if let Err(error) = self.discard_futures(name, |_| true).await {
                 tracing::error!(partition = %name, %error, "cannot delete the future log");
             }

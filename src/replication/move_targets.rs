@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{MutexGuard, Notify};
 
 use ottla_types::{DirectoryId, TopicPartition};
 
@@ -13,11 +13,26 @@ pub(super) struct MoveTargets {
     /// The target directory of each replica that moves.
     under_way: Mutex<BTreeMap<TopicPartition, DirectoryId>>,
     pub(super) changed: Notify,
-    /// Held to begin, end or give up a move: one at a time.
-    pub(super) turn: tokio::sync::Mutex<()>,
+    turn: tokio::sync::Mutex<()>,
+    /// The replica for which the turn was taken last.
+    in_turn: Mutex<Option<TopicPartition>>,
 }
 
 impl MoveTargets {
+    /// The turn to begin, end or give up a move: one at a time.
+    pub(super) async fn turn_for(&self, name: &TopicPartition) -> MutexGuard<'_, ()> {
+        let turn = self.turn.lock().await;
+        *self.in_turn.lock() = Some(name.clone());
+        turn
+    }
+
+    /// Waits until a move of this replica has begun or ended, if it is just doing so.
+    pub(super) async fn until_turn_is_over(&self, name: &TopicPartition) {
+        if self.in_turn.lock().as_ref() == Some(name) {
+            drop(self.turn.lock().await);
+        }
+    }
+
     pub(super) fn begin(&self, name: TopicPartition, to: DirectoryId) {
         self.under_way.lock().insert(name, to);
         self.changed.notify_one();

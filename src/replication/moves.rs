@@ -24,6 +24,8 @@ const COPY_BYTES: usize = 1 << 20;
 const NEARLY_ALL_BYTES: usize = COPY_BYTES / 4;
 /// The longest time that a request to move a replica waits for it.
 const COMING: Duration = Duration::from_secs(1);
+/// The longest time that a request to move a replica back waits until the metadata has its last move.
+const RECORDING: Duration = Duration::from_secs(5);
 /// The pause after a failure.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(1);
 
@@ -45,7 +47,7 @@ impl Replicas {
     /// LOG_DIR_NOT_FOUND if this node has no such directory; KAFKA_STORAGE_ERROR if that or the
     /// replica's own directory is offline; INVALID_REPLICA_ASSIGNMENT if it is cordoned and does not
     /// have the replica yet; REPLICA_NOT_AVAILABLE if the replica is not on this
-    /// node; UNKNOWN_TOPIC_OR_PARTITION; INVALID_TOPIC_EXCEPTION if the name is too long for a
+    /// node, or its move away from there is not recorded yet; UNKNOWN_TOPIC_OR_PARTITION; INVALID_TOPIC_EXCEPTION if the name is too long for a
     /// future log.
     pub async fn alter_directory(&self, name: &TopicPartition, to: &Path) -> Result<(), ErrorCode> {
         // Wherever the replica is: the answer must not depend on that.
@@ -55,6 +57,9 @@ impl Replicas {
         let to = self.directory_at(to)?;
         // The replicas of a topic that has just been made are about to come.
         self.until_in(Service::Reading, || vec![name.clone()], COMING).await;
+        self.until_recorded_elsewhere(name, &to).await;
+        // Before the replica is looked up: its topic may be deleted and created again during the wait.
+        let _turn = self.moves.turn_for(name).await;
         let lies_there =
             self.partition(name).is_ok_and(|it| it.log().directory_id() == to.directory_id());
         if !lies_there && is_cordoned(&self.metadata.image(), self.context.node, &to) {
@@ -71,13 +76,16 @@ impl Replicas {
             }
             other => other,
         })?;
-        let _turn = self.moves.turn.lock().await;
         let wanted = to.directory_id();
         let given_up = self.discard_futures(name, |directory| directory != wanted).await;
         given_up.map_err(|error| error.error_code())?;
         let log = partition.log();
         if log.directory_id() == wanted {
             return Ok(());
+        }
+        // It has just left that directory, which the metadata still names. A future log would erase the catalog's note.
+        if to.misses(name, partition.topic_id()) {
+            return Err(ErrorCode::ReplicaNotAvailable);
         }
         let (topic_id, topic_partition) = (partition.topic_id(), name.clone());
         let (config, start) = ((*log.config()).clone(), log.local_log_start_offset());
@@ -90,6 +98,15 @@ impl Replicas {
         tracing::info!(partition = %name, to = %wanted, "the replica begins to move to another directory");
         self.moves.begin(name.clone(), wanted);
         Ok(())
+    }
+
+    /// Waits a moment for the controller to record the replica's last move, if that led away from `from`.
+    async fn until_recorded_elsewhere(&self, name: &TopicPartition, from: &LogDirectory) {
+        let Ok(topic_id) = self.partition(name).map(|it| it.topic_id()) else { return };
+        self.moves.until_turn_is_over(name).await;
+        let mut applied = self.applied();
+        let recorded = applied.wait_for(|_| !from.misses(name, topic_id));
+        drop(tokio::time::timeout(RECORDING, recorded).await);
     }
 
     fn directory_at(&self, path: &Path) -> Result<Arc<LogDirectory>, ErrorCode> {
@@ -170,6 +187,10 @@ impl Replicas {
     }
 
     async fn step(&self, name: &TopicPartition, to: DirectoryId) -> Step {
+        // It may have been cancelled, or given another target, while other replicas were copied.
+        if !self.moves.is_under_way(name, to) {
+            return Step::Over;
+        }
         let directory = self.online_directories().find(|it| it.directory_id() == to);
         let future = directory.and_then(|directory| directory.future(name));
         let (Some(directory), Some(future), Ok(partition)) =
@@ -181,6 +202,11 @@ impl Replicas {
         let (copy, source) = (Arc::clone(&future), partition.log());
         let began = self.context.clock.monotonic();
         let copied = offload(&*self.offload, move || copy.copy_from(&source, COPY_BYTES)).await;
+        if !self.moves.is_under_way(name, to) {
+            // The job may have paused the cleaner again after the cancellation.
+            partition.log().is_copied_no_more();
+            return Step::Over;
+        }
         let copied = copied.map_err(|error| CopyError::from(StorageError::from(error)));
         let copied = copied.and_then(|copied| copied);
         if let Ok(copied) = copied {
@@ -205,7 +231,7 @@ impl Replicas {
         future: &Arc<ottla_log::Log>,
     ) -> Step {
         let (name, directory) = (partition.topic_partition(), to.directory_id());
-        let _turn = self.moves.turn.lock().await;
+        let _turn = self.moves.turn_for(name).await;
         if !self.moves.is_under_way(name, directory) {
             return Step::Over;
         }
@@ -234,11 +260,12 @@ impl Replicas {
         self.note_moved(partition, directory);
         let from = self.online_directories().find(|it| it.directory_id() == old.directory_id());
         if let Some(from) = from
-            && let Err(error) = from.delete_all(vec![name.clone()]).await
+            && let Err(error) = from.remove_moved(name).await
         {
             // The next start finds that the replica has moved.
             tracing::warn!(partition = %name, %error, "the old log cannot be removed");
         }
+        self.forget_earlier_places(&self.metadata.image(), partition).await;
         Step::Over
     }
 

@@ -2,6 +2,7 @@
 //! is dirty. A pass cleans it, and the catalog stores the end of the clean part.
 //!
 //! - `pass`: [`Cleaning`], one compaction of one log, step by step
+//! - `pause`: stops passes while somebody reads the whole log
 //! - `reader`: reads a segment batch by batch
 //!
 //! Pure:
@@ -31,6 +32,7 @@ pub(crate) mod decide;
 pub(crate) mod hash;
 pub(crate) mod offset_map;
 mod pass;
+mod pause;
 pub(crate) mod range;
 mod reader;
 
@@ -43,6 +45,7 @@ use crate::stored;
 use ottla_types::{Offset, TimestampMs};
 
 pub use pass::{CleanError, Cleaned, Cleaning, PassLimits, Step};
+pub use pause::CompactionPause;
 pub use range::Cleanable;
 
 use range::{Limits, Sealed};
@@ -68,12 +71,11 @@ impl Log {
 
     /// The part of the log that may be compacted: whole sealed segments, committed, without open
     /// transactions, on the device, and older than `min.compaction.lag.ms`. `None` if the topic is
-    /// not compacted, the log takes no writes, it is moving to another directory, or it is not yet
+    /// not compacted, the log takes no writes, compaction is paused, or it is not yet
     /// certain since the log was opened which transactions have ended for good.
     pub fn cleanable(&self, now: TimestampMs) -> Option<Cleanable> {
         let config = self.config();
-        if !config.cleanup_compact
-            || self.is_copied.load(Ordering::Acquire)
+        if self.check_may_compact(&config).is_err()
             || self.check_writable().is_err()
             || self.high_watermark().0 < self.ends.resumed_at.load(Ordering::Acquire)
         {

@@ -197,6 +197,14 @@ impl Cleaning {
         Cleaning { horizons_from: stamp.max(self.now), ..self }
     }
 
+    /// From now on the pass removes no tombstone and no transaction marker.
+    pub fn keep_tombstones(&mut self) {
+        self.now = TimestampMs(i64::MIN);
+        if let Stage::Writing(writing) = &mut self.stage {
+            writing.decision.now = self.now;
+        }
+    }
+
     pub fn log(&self) -> &Arc<Log> {
         &self.log
     }
@@ -232,14 +240,7 @@ impl Cleaning {
         if self.log.cuts() != self.cuts {
             return Err(CleanError::Interrupted("the log was truncated"));
         }
-        // An operator who takes a mistake back must not lose what the pass has yet to remove.
-        let config = self.log.config();
-        if !config.cleanup_compact
-            || config.min_compaction_lag > self.config.min_compaction_lag
-            || config.delete_retention > self.config.delete_retention
-        {
-            return Err(CleanError::Interrupted("the topic's settings now keep more records"));
-        }
+        self.log.check_may_compact(&self.config).map_err(CleanError::Interrupted)?;
         let mut done = 0;
         while done < budget_bytes {
             // An error ends the pass: the stage is not needed any more then.
@@ -382,6 +383,7 @@ impl Cleaning {
         let gone = writing.decision.passed.take_gone();
         if group.changed || !gone.is_empty() {
             group.file.forget_aborted(gone);
+            group.file.compacted_by = Some(Arc::clone(&self.config));
             let replaced = self.log.replace_segments(&group.old, group.file)?;
             self.cuts = replaced.cuts;
             new_bytes = replaced.new_bytes;

@@ -17,7 +17,7 @@ use ottla_storage::{CatalogBatch, CatalogError, Disk, offload};
 use ottla_types::{TopicId, TopicIdPartition, TopicPartition};
 
 impl LogDirectory {
-    /// True if the catalog has this log, and its folder was missing at the start.
+    /// True if the catalog has this log, and its folder was missing at the start or has moved to another directory.
     pub fn misses(&self, name: &TopicPartition, topic_id: TopicId) -> bool {
         self.shared.gone.lock().get(name).is_some_and(|gone| gone.topic_id == topic_id)
     }

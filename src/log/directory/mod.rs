@@ -454,6 +454,10 @@ impl LogDirectory {
             log.refuse_writes();
         }
         self.checkpoint_blocking()?;
+        // A checkpoint leaves out the logs for which it gets no file descriptor.
+        for log in logs.iter().filter(|log| log.flushed_offset() < log.log_end_offset()) {
+            log.flush_blocking()?;
+        }
         // Makes durable what was applied without a flush, such as how far logs are compacted.
         self.shared.gate.durably(|_| ())?;
         for log in &logs {

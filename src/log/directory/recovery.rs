@@ -443,6 +443,11 @@ impl<'a> Recovery<'a> {
         let stored_high_watermark = if self.summary.rebuilt { -1 } else { progress.high_watermark };
         let high_watermark = Offset(stored_high_watermark).min(log_end).max(self.local_start);
         self.tail.transactions.hold_uncommitted(high_watermark);
+        if progress.first_unreplicated >= 0 {
+            ottla_types::reached!("log: recovery finds a marker that is synced and not committed");
+            let end = self.recovery_point.min(log_end);
+            self.tail.transactions.hold_until(Offset(progress.first_unreplicated), end);
+        }
         self.tail.transactions.replicated_to(high_watermark);
         let recovery_point =
             if self.summary.rebuilt { self.local_start } else { self.recovery_point };

@@ -174,7 +174,8 @@ impl Log {
             self.sync_directory().map_err(|error| self.poison_unless_short(error))?;
             self.names.synced.fetch_max(changes, Ordering::AcqRel);
         }
-        Ok(())
+        // After another thread's sync has failed, this one proves nothing.
+        self.check_poison()
     }
 
     /// Publishes the flushed offset. Returns false if the log was cut meanwhile.

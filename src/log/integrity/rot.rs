@@ -1,6 +1,7 @@
 //! The known and the suspected damage of a log. Known damage is neither served to readers nor
 //! replicated. Both are reported, so that they are mended.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use crate::error::ReadError;
@@ -117,6 +118,15 @@ impl Log {
             Some(finding) => Ok(limit.min(finding.from)),
             None => Ok(limit),
         }
+    }
+
+    /// Fails if damage is known within `offsets`.
+    pub(crate) fn check_undamaged(&self, offsets: Range<Offset>) -> Result<(), ReadError> {
+        let undamaged = self.undamaged_limit(offsets.start, offsets.end)?;
+        if undamaged < offsets.end {
+            self.undamaged_limit(undamaged, offsets.end)?;
+        }
+        Ok(())
     }
 
     /// Fails if `records`, read at `from`, are not what was written: a replica must not be sent

@@ -91,6 +91,20 @@ impl Transactions {
         }
     }
 
+    /// The first offset of the ended transactions whose markers lie below `end`, and are not committed.
+    pub(crate) fn first_unreplicated(&self, end: Offset) -> Option<Offset> {
+        self.unreplicated.iter().find(|(_, marker)| **marker < end).map(|(first, _)| *first)
+    }
+
+    /// Restores what [`Self::first_unreplicated`] has returned. The markers' offsets are unknown, so readers wait for `end`.
+    pub(crate) fn hold_until(&mut self, first_offset: Offset, end: Offset) {
+        if first_offset < end {
+            // A truncation may have opened it again, and its new marker lies later.
+            let marker = self.unreplicated.entry(first_offset).or_default();
+            *marker = end.plus(-1).max(*marker);
+        }
+    }
+
     /// Releases the transactions whose markers are committed, which means below `high_watermark`.
     pub fn replicated_to(&mut self, high_watermark: Offset) {
         self.unreplicated.retain(|_, marker| *marker >= high_watermark);
@@ -168,7 +182,11 @@ impl Transactions {
     /// Removes what lies beyond the log's new end `log_end`. A transaction whose marker goes is not opened again.
     pub fn truncate_end(&mut self, log_end: Offset) {
         self.ongoing.retain(|&first, _| first < log_end);
-        self.unreplicated.retain(|_, marker| *marker < log_end);
+        // An entry of `hold_until` also stands for markers that stay.
+        self.unreplicated.retain(|&first, marker| {
+            *marker = log_end.plus(-1).min(*marker);
+            first < log_end
+        });
         self.aborted.retain(|&marker, _| marker < log_end);
     }
 

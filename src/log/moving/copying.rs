@@ -4,9 +4,10 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-use crate::error::{AppendError, CopyError, StorageError};
+use crate::error::{AppendError, CopyError, ReadError, StorageError};
 use crate::partition_log::Log;
-use ottla_types::LeaderEpoch;
+use crate::segment::ReadMode;
+use ottla_types::{LeaderEpoch, Offset};
 
 impl Log {
     /// Copies the next records of `source`, about `max_bytes` of them, after cutting off what
@@ -18,10 +19,22 @@ impl Log {
     /// hidden the copy. Damage that is met is reported, so that `source` is mended.
     pub fn copy_from(&self, source: &Log, max_bytes: usize) -> Result<usize, CopyError> {
         source.is_copied.store(true, Ordering::Release);
-        self.converge(source)?;
-        let from = self.log_end_offset();
-        let slice = source
-            .read(from, source.log_end_offset(), max_bytes, true)
+        let (from, read) = loop {
+            let cuts = {
+                // No truncation is half done then.
+                let _writer = source.writer.lock();
+                source.cuts()
+            };
+            self.converge(source)?;
+            self.empty_if_outdated(source)?;
+            let from = self.log_end_offset();
+            let read = source.read(from, source.log_end_offset(), max_bytes, true);
+            // Another leader's records must not follow a tail that the source has truncated since the comparison.
+            if source.cuts() == cuts {
+                break (from, read);
+            }
+        };
+        let slice = read
             .and_then(|slice| {
                 source.check_before_replication(from, &slice.records)?;
                 Ok(slice)
@@ -51,6 +64,51 @@ impl Log {
         }
         self.set_high_watermark(source.high_watermark());
         Ok(count)
+    }
+
+    /// True if `source` may have lost the tombstone of a record that was copied.
+    pub(super) fn is_outdated_copy_of(&self, source: &Log) -> Result<bool, ReadError> {
+        let start = self.local_log_start_offset().max(source.local_log_start_offset());
+        let end = self.log_end_offset();
+        if start >= end {
+            return Ok(false);
+        }
+        if let Some(rewrites) = self.writer.lock().source_rewrites {
+            return Ok(source.was_rewritten_since(rewrites));
+        }
+        // The copy began in an earlier run. A record goes no later than its tombstone, and that shows in the size.
+        let is_compacted = source.config().cleanup_compact
+            || source.compacted_to() > source.local_log_start_offset();
+        let size = |log: &Log| -> Result<u64, ReadError> {
+            Ok(log.bytes_below(end)?.saturating_sub(log.bytes_below(start)?))
+        };
+        Ok(is_compacted
+            && size(self)? != size(source).inspect_err(|error| source.suspect(error))?)
+    }
+
+    /// The size of the local batches that end below `offset`.
+    fn bytes_below(&self, offset: Offset) -> Result<u64, ReadError> {
+        let mut bytes = 0;
+        for segment in self.segments.load_full().iter().filter(|it| it.base_offset() < offset) {
+            let later = match segment.next_offset() > offset {
+                true => segment.headers_from(offset, ReadMode::Blocking).next().transpose()?,
+                false => None,
+            };
+            bytes += later.map_or(segment.size_bytes(), |batch| batch.position);
+        }
+        Ok(bytes)
+    }
+
+    fn empty_if_outdated(&self, source: &Log) -> Result<(), CopyError> {
+        let rewrites = source.rewrites();
+        if self.is_outdated_copy_of(source)? {
+            // Until damage is repaired, this log may have the only sound copy.
+            source.check_undamaged(source.local_log_start_offset()..source.log_end_offset())?;
+            tracing::info!(log = %self.topic_partition, "the move begins again: the log was compacted or repaired since it began");
+            self.truncate_fully_and_start_at_blocking(source.local_log_start_offset())?;
+        }
+        self.writer.lock().source_rewrites = Some(rewrites);
+        Ok(())
     }
 
     /// Cuts this log back to the point up to which it agrees with `source`.
@@ -103,7 +161,7 @@ impl Log {
         self.advance_log_start_blocking(source.local_log_start_offset())?;
         self.set_high_watermark(source.high_watermark());
         let base = self.first_base_offset().max(source.first_base_offset());
-        let (earlier, producers, transactions) = {
+        let (earlier, producers, mut transactions) = {
             let trimming = source.trimming.lock();
             source.page_in_aborted(&trimming)?;
             let earlier = source.producers_below(base);
@@ -117,14 +175,9 @@ impl Log {
         let known: BTreeSet<_> = writer.producers.states().keys().copied().collect();
         writer.producers = producers;
         writer.producers.put_back_changed(known);
-        {
-            // This log may still hold records of aborted transactions that the cleaner has removed
-            // from `source`.
-            let mut ours = self.transactions.lock();
-            let aborted: Vec<_> = ours.aborted().copied().collect();
-            *ours = transactions;
-            ours.remember_aborted(aborted);
-        }
+        // This log may still hold records of aborted transactions that the cleaner has removed from `source`.
+        transactions.remember_aborted(self.transactions.lock().aborted().copied());
+        self.set_transactions(transactions);
         *self.epochs.write() = source.epochs.read().clone();
         self.ends.durable_epoch.store(-1, Ordering::Release);
         let (had_remote, starts) = (self.starts().has_remote(), source.starts());

@@ -5,7 +5,8 @@
 //!   the log
 //!
 //! `replication::moves` drives a move. Meanwhile the log is not compacted, and damage that the copy meets is repaired
-//! first. The head of `promote` has the order of the last steps. Code that still holds the old log afterwards is
+//! first. The copy of a compacted log begins again if the log was rewritten all the same, since tombstones may have gone.
+//! The head of `promote` has the order of the last steps. Code that still holds the old log afterwards is
 //! refused: a closed log stores nothing, and its missing files do not count as a failure of the directory.
 
 pub(crate) mod copying;

@@ -4,11 +4,11 @@
 //! 1. the log durably notes the directory to which it is about to move;
 //! 2. while the log takes no writes, the future log gets the missing records, and is made durable;
 //! 3. the future log's directory loses the suffix of its name, durably: from here on it is the log;
-//! 4. the old log is removed.
+//! 4. the old log's folder is removed. Its catalog misses it until the metadata names the new directory: a start without
+//!    that directory must not serve an empty log.
 //!
-//! At a start ([`settle_moves`]), a log that was about to move is obsolete if the directory to
-//! which it was to move holds a log of that name, and valid if not. While that directory cannot be
-//! opened, this is unknown, and the log must not be used.
+//! At a start ([`settle_moves`]), a log that was about to move is obsolete if the directory to which it was to move has
+//! all of it, and valid if that directory knows no such log. Otherwise the note stays, and the log may be an old copy.
 
 use std::sync::Arc;
 
@@ -19,11 +19,12 @@ use crate::directory::damage::DamageNotes;
 use crate::directory::recovery::recover;
 use crate::directory::to_open::LogToOpen;
 use crate::error::{AppendError, CopyError, StorageError};
-use crate::known::names::log_name;
-use crate::partition_log::Log;
+use crate::known::names::{DirectoryName, log_name};
+use crate::partition_log::{Log, MissingLog};
 use crate::stored;
+use ottla_storage::offload;
 use ottla_topic_config::TopicConfig;
-use ottla_types::{DirectoryId, TopicIdPartition};
+use ottla_types::{DirectoryId, TopicIdPartition, TopicPartition};
 
 /// Bytes that are copied at once while writes are refused.
 const LAST_COPY_BYTES: usize = 1 << 20;
@@ -58,6 +59,13 @@ impl Log {
         *self.moving_to.lock() = directory;
         Ok(())
     }
+
+    /// Settles a move whose outcome stays unknown. A copy may have gone on without this log, so it becomes a stand-in.
+    pub async fn settle_as_stand_in(self: &Arc<Self>) -> Result<(), StorageError> {
+        let log = Arc::clone(self);
+        let job = move || log.set_stand_in_blocking(true).and_then(|()| log.set_moving_to(None));
+        offload(&*self.shared.offload, job).await?
+    }
 }
 
 impl LogDirectory {
@@ -84,6 +92,25 @@ impl LogDirectory {
             self.shared.go_offline(&format!("{}: {error}", future.topic_partition));
             PromoteError::Halfway(error)
         })
+    }
+
+    /// Step 4. The directory [misses](LogDirectory::misses) the log until [`LogDirectory::forget_missing`].
+    pub async fn remove_moved(self: &Arc<Self>, name: &TopicPartition) -> Result<(), StorageError> {
+        let (directory, name) = (Arc::clone(self), name.clone());
+        offload(&*self.shared.offload, move || directory.remove_moved_blocking(&name)).await?
+    }
+
+    fn remove_moved_blocking(&self, name: &TopicPartition) -> Result<(), StorageError> {
+        let (_none_is_made, _turn) = (self.shared.making.lock(), self.checkpoint_turn());
+        let Some(log) = self.log(name) else { return Ok(()) };
+        log.close();
+        let (topic_id, end) = (log.topic_id, log.log_end_offset());
+        let missing = MissingLog { topic_id, last_epoch: log.epoch_at(end.plus(-1)), end };
+        self.shared.gone.lock().insert(name.clone(), missing);
+        self.logs.write().remove(name);
+        let renamed = self.rename(name, log.path(), DirectoryName::DELETED)?;
+        self.shared.discard_later(renamed, log.config().file_delete_delay);
+        Ok(())
     }
 
     fn take_place(&self, future: &Arc<Log>, source: &Log) -> Result<Arc<Log>, StorageError> {
@@ -125,6 +152,10 @@ impl LogDirectory {
 
 /// Step 2.
 fn complete(future: &Log, source: &Log) -> Result<(), CopyError> {
+    // Clients wait now, so this is not the time to copy everything again.
+    if future.is_outdated_copy_of(source)? {
+        return Err(CopyError::Outdated);
+    }
     while future.copy_from(source, LAST_COPY_BYTES)? > 0 {}
     if future.is_stand_in() != source.is_stand_in() {
         future.set_stand_in_blocking(source.is_stand_in()).map_err(AppendError::from)?;
@@ -144,11 +175,17 @@ pub fn settle_moves(directories: &[Arc<LogDirectory>]) -> Result<(), StorageErro
                 tracing::error!(log = %name, directory = %directory.path().display(), "the log was about to move to a directory that is offline");
                 continue;
             };
-            if to.log(name).is_some_and(|moved| moved.topic_id() == log.topic_id()) {
+            let there = to.log(name).filter(|there| there.topic_id() == log.topic_id());
+            // A run without this directory has made a stand-in there.
+            let is_copy = |there: &Arc<Log>| {
+                there.log_end_offset() >= log.log_end_offset()
+                    && (log.is_stand_in() || !there.is_stand_in())
+            };
+            if there.as_ref().is_some_and(is_copy) {
                 ottla_types::reached!("log: recovery deletes the source of a finished move");
                 tracing::info!(log = %name, directory = %to.path().display(), "the log had moved");
-                directory.delete_blocking(name)?;
-            } else {
+                directory.remove_moved_blocking(name)?;
+            } else if there.is_none() && !to.misses(name, log.topic_id()) {
                 log.set_moving_to(None)?;
             }
         }

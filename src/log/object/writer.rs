@@ -78,10 +78,7 @@ impl ObjectWriter {
         before: Option<ProducerSnapshot>,
     ) -> Result<Self, ReadError> {
         candidate.check_unchanged(&log)?;
-        let undamaged = log.undamaged_limit(candidate.from, candidate.offsets.end)?;
-        if undamaged < candidate.offsets.end {
-            log.undamaged_limit(undamaged, candidate.offsets.end)?;
-        }
+        log.check_undamaged(candidate.from..candidate.offsets.end)?;
         let middle = candidate.position + candidate.data_bytes / 2;
         let is_cold = candidate.segment.bytes_in(ReadMode::Cached, middle, 1).is_err();
         let mut producers = match before {

@@ -106,6 +106,8 @@ impl Log {
         }
         // A cut in progress looks like damage too. While this is locked, there is none.
         let trimming = self.trimming.lock();
+        // A remote read asks for the partition's role, whose lock comes before this one.
+        let trimming = (from >= self.local_log_start_offset()).then_some(trimming);
         let result =
             self.read_published(mode, from, limit, max_bytes, at_least_one, UNDER_THE_LOCK);
         drop(trimming);
@@ -277,7 +279,8 @@ impl Log {
     ) -> Result<Option<T>, ReadError> {
         let read = |segment, first: Located, limit| match first.header.last_offset() < limit {
             true => read(FirstBatch { segment, first, limit }),
-            false => Ok(None),
+            // If known damage has set the limit, the reader must not take this for a gap that reaches its own.
+            false => self.undamaged_limit(limit, limit).map(|_| None),
         };
         while from < limit {
             if from >= self.local_log_start_offset() {

@@ -28,6 +28,7 @@ use crate::segment::{CLEANED_SUFFIX, SWAP_SUFFIX, Segment, file_name};
 use crate::stored;
 use ottla_record::BatchHeader;
 use ottla_storage::OpenMode;
+use ottla_topic_config::TopicConfig;
 use ottla_types::{Offset, TopicIdPartition};
 
 /// Bytes that are gathered before a write.
@@ -49,6 +50,8 @@ pub struct ReplacementFile {
     gone: Vec<AbortedTransaction>,
     /// True if it may have records that later ones supersede. They would outlive a tombstone in the compacted part.
     pub(crate) is_uncompacted: bool,
+    /// The settings with which a compaction pass wrote it.
+    pub(crate) compacted_by: Option<Arc<TopicConfig>>,
 }
 
 /// The result of a replacement.
@@ -100,6 +103,7 @@ impl ReplacementFile {
             is_cleaned: true,
             gone: Vec::new(),
             is_uncompacted: false,
+            compacted_by: None,
         })
     }
 
@@ -239,7 +243,10 @@ impl Log {
         let writer = self.writer.lock();
         let mut segments = Vec::clone(&self.segments.load());
         segments.splice(first..first + old.len(), [Arc::clone(&segment)]);
+        let rewrite = u64::from(new.is_uncompacted || new.compacted_by.is_some());
+        self.rewrites.fetch_add(rewrite, Ordering::AcqRel);
         self.segments.store(Arc::new(segments));
+        self.rewrites.fetch_add(rewrite, Ordering::AcqRel);
         // A reader that has read the old segments and misses their aborted transactions sees this, and reads again.
         let cuts = self.cuts.fetch_add(1, Ordering::AcqRel) + 1;
         self.transactions.lock().forget_aborted(&new.gone);
@@ -259,6 +266,9 @@ impl Log {
         self.check_open()?;
         if self.cuts() != new.cuts {
             return Err(ReplaceError::Stale("the log was truncated"));
+        }
+        if let Some(config) = &new.compacted_by {
+            self.check_may_compact(config).map_err(ReplaceError::Stale)?;
         }
         let segments = self.segments.load();
         let (Some(oldest), Some(newest)) = (old.first(), old.last()) else {

@@ -91,6 +91,8 @@ ottla_protocol::message! {
         producers_incomplete: bool [0..];
         /// The first readable offset, if it lies in remote storage.
         remote_start: i64 [0.., tag 0] = -1;
+        /// The first offset of the transactions whose markers lie between the high watermark and the recovery point.
+        first_unreplicated: i64 [0.., tag 1] = -1;
     }
 
     /// One segment, as far as it was on the device at a checkpoint.

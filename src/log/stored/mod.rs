@@ -162,7 +162,10 @@ pub(crate) fn put_progress(
     let remote_start = log.ends.log_start_target.load(Ordering::Acquire);
     let recovery_point = recovery_point.0.max(log_start);
     log.ends.stored_recovery_point.store(recovery_point, Ordering::Release);
+    // Before the high watermark is read: it covers the markers that have left this list.
+    let first_unreplicated = log.transactions.lock().first_unreplicated(Offset(recovery_point));
     let progress = Progress {
+        first_unreplicated: first_unreplicated.map_or(-1, |first| first.0),
         recovery_point,
         high_watermark: log.high_watermark().0.max(log_start),
         log_start,
@@ -175,7 +178,9 @@ pub(crate) fn put_progress(
 
 /// Puts the current leader epochs. A value that is not full is the last one.
 pub(crate) fn put_epochs(batch: &mut CatalogBatch, log: &Log) {
-    let epochs = log.epochs.read();
+    let mut epochs = log.epochs.read().clone();
+    // Readers keep the earlier ones until a new start is published.
+    epochs.truncate_start(Offset(log.ends.log_start_target.load(Ordering::Acquire)));
     put_epochs_of(batch, log.topic_id_partition(), epochs.entries());
     // Release 0.3.0 takes a key of another kind for damage.
     let fingerprints =

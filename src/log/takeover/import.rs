@@ -238,7 +238,7 @@ impl Builder {
             highest_forgotten_producer: -1,
             // Kafka does not note which producers it has forgotten.
             producers_incomplete: log_end > Offset::ZERO,
-            remote_start: -1,
+            ..Progress::default()
         };
         StoredLog {
             topic_partition: Some(log.topic_partition.clone()),

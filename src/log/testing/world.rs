@@ -62,6 +62,20 @@ impl World {
         }
     }
 
+    /// Calls `meanwhile` once, as another thread might, when a file with this extension is next waited for.
+    pub fn at_next_wait_for(
+        &self,
+        extension: &'static str,
+        meanwhile: impl FnOnce() + Send + 'static,
+    ) {
+        let meanwhile = Mutex::new(Some(meanwhile));
+        self.disk.on_device_wait(move |_, path| {
+            let due =
+                meanwhile.lock().take_if(|_| path.extension().is_some_and(|it| it == extension));
+            due.into_iter().for_each(|meanwhile| meanwhile());
+        });
+    }
+
     pub fn environment(&self) -> LogEnvironment {
         let catalog = Arc::clone(&self.catalog);
         LogEnvironment {

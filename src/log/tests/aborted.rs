@@ -200,3 +200,42 @@ fn batch_below_the_log_start_whose_marker_is_gone_opens_no_transaction() {
     log.truncate_to_blocking(Offset(4)).unwrap();
     assert_eq!(log.open_transactions(), []);
 }
+
+/// A forced promotion aborts a mirrored transaction whose commit marker is lost. Nobody must have read its records.
+#[test]
+fn restart_keeps_transactions_unstable_whose_markers_are_not_committed() {
+    for (high_watermark, cut) in (1..60).flat_map(|it| [(it, 60), (it, (it + 61) / 2)]) {
+        let (_leaders, leader) = one_log(&World::new());
+        write_transactions(&leader, 60, high_watermark as u64);
+        let world = World::new();
+        let (directory, log) = one_log(&world);
+        let all = leader.read(Offset::ZERO, Offset(60), usize::MAX, true).unwrap();
+        log.append_as_follower(all.records, EPOCH).unwrap();
+        log.set_high_watermark(Offset(high_watermark));
+        directory.checkpoint_blocking().unwrap();
+
+        let (stable, case) = (log.last_stable_offset(), format!("{high_watermark}, cut at {cut}"));
+        let directory = world.crash(1).open();
+        let log = directory.log(&orders()).unwrap();
+        log.truncate_to_blocking(Offset(cut)).unwrap();
+        assert_eq!(log.last_stable_offset(), stable, "{case}");
+        log.set_high_watermark(Offset(cut));
+        leader.truncate_to_blocking(Offset(cut)).unwrap();
+        assert_eq!(log.last_stable_offset(), leader.last_stable_offset(), "{case}");
+    }
+}
+
+#[test]
+fn restart_keeps_a_transaction_unstable_whose_marker_was_truncated_and_came_again() {
+    let world = World::new();
+    let (_directory, log) = one_log(&world);
+    let [records, marker] = aborted_at(0);
+    for batch in [records, marker.clone()] {
+        log.append_as_follower(batch, EPOCH).unwrap();
+    }
+    log.truncate_to_blocking(Offset(2)).unwrap();
+    log.append_as_follower(marker, EPOCH).unwrap();
+    let log = world.kill().open().log(&orders()).unwrap();
+    log.set_high_watermark(Offset(2));
+    assert_eq!(log.last_stable_offset(), Offset::ZERO);
+}

@@ -325,6 +325,31 @@ fn compaction_pass_stops_when_the_settings_keep_more() {
 }
 
 #[test]
+fn rule_tombstones_a_pass_can_keep_those_that_are_due() {
+    // Before the pass has begun to write, and after.
+    for steps in [0, 2] {
+        let world = World::new();
+        let (directory, log) = compacted_log(&world);
+        write(&world, &log, &[("b", Some("1")), ("a", None)]);
+        settle(&directory, &log);
+        compact(&world, &log);
+        let later = TimestampMs(START.0 + 3_600_000);
+        write(&world, &log, &[("b", Some("2"))]);
+        settle(&directory, &log);
+        let mut cleaning = Cleaning::begin(&log, LIMITS, later).unwrap();
+        (0..steps).for_each(|_| _ = cleaning.step(1).unwrap());
+        cleaning.keep_tombstones();
+        cleaning.step(u64::MAX).unwrap();
+        assert_eq!(content(&log), ["1:a=-", "2:b=2"], "after {steps} steps");
+
+        write(&world, &log, &[("b", Some("3"))]);
+        settle(&directory, &log);
+        pass(&log, LIMITS, later, 1_000).unwrap();
+        assert_eq!(content(&log), ["3:b=3"]);
+    }
+}
+
+#[test]
 fn truncation_lowers_the_compacted_offset() {
     let world = World::new();
     let (directory, log) = compacted_log(&world);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::world::*;
 use crate::{AppendOrigin, CreateError, LogDirectory, LogEnvironment, StorageError};
-use ottla_storage::BoundedDisk;
+use ottla_storage::{BoundedDisk, MemoryCatalog};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{LeaderEpoch, TopicPartition};
 
@@ -84,4 +84,25 @@ fn flush_does_not_rely_on_the_sync_of_an_unfinished_checkpoint() {
         let end = after.log(&orders()).unwrap().log_end_offset();
         assert!(end >= flushed, "seed {seed}: {flushed} was on the device, the log ends at {end}");
     }
+}
+
+#[test]
+fn shutdown_is_not_clean_if_a_log_got_no_file_descriptor_for_its_sync() {
+    let mut world = World::new();
+    world.catalog = Arc::new(MemoryCatalog::new().on(&world.disk));
+    let (directory, log) = one_log(&world);
+    log.set_config(small_segments());
+    for _ in 0..30 {
+        log.append_as_leader(batch(3), LeaderEpoch(1), AppendOrigin::Client).unwrap();
+    }
+    world.disk.set_most_open_files(Some(0));
+    let disk = Arc::clone(&world.disk);
+    // The marker of a clean shutdown would get one.
+    world.disk.on_device_wait(move |_, path| {
+        if path.ends_with("catalog") {
+            disk.set_most_open_files(None);
+        }
+    });
+    let closed = directory.close_blocking();
+    assert!(matches!(closed, Err(StorageError::TooManyOpenFiles(_))), "{closed:?}");
 }

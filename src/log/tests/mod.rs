@@ -23,6 +23,7 @@
 //! - `restarting`: crashes, recovery, markers
 //! - `stand_ins`: logs whose folders are gone
 //! - `slow_disk`: appends and cached reads wait for no sync and no read of the disk
+//! - `races`: what other threads see and do while a change waits for the disk
 //! - `aborted`: aborted transactions, in memory and in the catalog
 //! - `mirroring`: another cluster's batches, and its producers
 //! - `tiering`: the oldest records lie only in remote storage, with a crash at every step
@@ -47,6 +48,7 @@ mod mending;
 mod mirroring;
 mod model;
 mod moving;
+mod races;
 mod reading;
 mod replacing;
 mod reserving;

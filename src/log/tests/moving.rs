@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::compacting::{LIMITS, append, compacted, keyed, pass};
+use super::compacting::{LIMITS, append, compacted, content, keyed, pass, write};
 use super::world::*;
 use crate::{
     AppendOrigin, CleanError, Cleaning, CreateError, Log, LogDirectory, LogEnvironment,
@@ -13,7 +13,8 @@ use ottla_storage::{Disk, Operation};
 use ottla_topic_config::TopicConfig;
 use ottla_types::random::SeededRandom;
 use ottla_types::{
-    Clock, ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition,
+    Clock, ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicId,
+    TopicPartition,
 };
 
 /// Two disks of one machine, each with a data directory.
@@ -154,6 +155,73 @@ fn future_log_follows_truncation_of_its_source() {
     assert_eq!(offsets(&read_all(&future, 1)), [500, 501]);
 }
 
+#[test]
+fn future_log_notices_a_truncation_during_its_read() {
+    let machine = Machine::new();
+    let open = machine.open();
+    let log = open.from.create(&orders(), TOPIC_ID, TopicConfig::default()).unwrap();
+    let append = |log: &Log, epoch| {
+        for _ in 0..3 {
+            log.append_as_leader(batch(5), LeaderEpoch(epoch), AppendOrigin::Client).unwrap();
+        }
+    };
+    append(&log, 1);
+    let future = open.future(&log);
+    (0..2).for_each(|_| _ = future.copy_from(&log, 1).unwrap());
+    log.flush_blocking().unwrap();
+    machine.from.disk.forget_cached();
+    let follower = Arc::clone(&log);
+    machine.from.at_next_wait_for("log", move || {
+        follower.truncate_to_blocking(Offset(5)).unwrap();
+        append(&follower, 2);
+    });
+    while future.copy_from(&log, 1).unwrap() > 0 {}
+    assert_eq!(future.epoch_starts(), [(LeaderEpoch(1), Offset(0)), (LeaderEpoch(2), Offset(5))]);
+}
+
+#[test]
+fn move_of_an_unchanged_compacted_log_goes_on_after_a_restart() {
+    let machine = Machine::new();
+    let (open, log) = machine.open().with_log();
+    let future = open.future(&log);
+    (0..15).for_each(|_| _ = future.copy_from(&log, 1).unwrap());
+    log.advance_log_start_blocking(Offset(30)).unwrap();
+    let open = machine.stop(None).open();
+    let log = open.only_log();
+    log.set_config(compacted());
+    let resumed = open.future(&log);
+    resumed.copy_from(&log, 1).unwrap();
+    assert!(resumed.log_end_offset() > future.log_end_offset());
+}
+
+/// The cleaner runs while the target directory is offline. A repair has the same effect.
+#[test]
+fn key_whose_tombstone_goes_during_a_move_stays_deleted() {
+    for restarts in [false, true] {
+        let machine = Machine::new();
+        let mut open = machine.open();
+        let log = open.from.create(&orders(), TOPIC_ID, compacted()).unwrap();
+        write(&machine.from, &log, &[("a", Some("1")), ("a", None)]);
+        open.future(&log).copy_from(&log, 1).unwrap();
+        open.to.checkpoint_blocking().unwrap();
+        log.is_copied_no_more();
+        for hours in 0..2 {
+            write(&machine.from, &log, &[("b", Some("2"))]);
+            settle(&open.from, &log);
+            pass(&log, LIMITS, TimestampMs(START.0 + hours * 3_600_000), 1_000).unwrap();
+        }
+        if restarts {
+            open = machine.stop(None).open();
+        }
+        let log = open.only_log();
+        let future = open.future(&log);
+        let early = open.promote(&log, &future);
+        assert!(matches!(early, Err(PromoteError::Before(_))), "restarts: {restarts}");
+        future.copy_from(&log, 1).unwrap();
+        assert_eq!(content(&open.promote(&log, &future).unwrap()), ["3:b=2"]);
+    }
+}
+
 /// Records that are deleted while the copy is being made, or is made in part, stay deleted after
 /// the move, whether a request or retention deleted them.
 #[test]
@@ -236,13 +304,13 @@ fn moved_log_still_hides_aborted_records_that_its_source_compacted_away() {
 
     let future = open.future(&log);
     while future.copy_from(&log, 1_000).unwrap() > 0 {}
-    while let Step::More(_) = begun.step(1_000).unwrap() {}
+    assert!(matches!(begun.step(1_000), Err(CleanError::Interrupted(_))));
     append(&log, keyed("b", Some("w"), START), AppendOrigin::Client);
     settle(&open.from, &log);
     assert!(pass(&log, LIMITS, now, 1_000).unwrap().is_none(), "the cleaner waits");
     log.is_copied_no_more();
-    pass(&log, LIMITS, now, 1_000).unwrap().expect("until the copy is given up");
-    // A later pass does the same once no batch of the transaction is left.
+    assert!(log.cleanable(now).is_some(), "until the copy is given up");
+    // A pass does this once no batch of the transaction is left.
     let gone = aborted_between(&log, Offset::ZERO, Offset(100));
     log.page_in_aborted(&log.trimming.lock()).unwrap();
     log.transactions.lock().forget_aborted(&gone);
@@ -438,4 +506,21 @@ fn log_about_to_move_is_not_trusted_while_the_outcome_is_unknown() {
     let open = machine.stop(None).open();
     assert_eq!(open.only_log().moving_to(), None, "it had not moved");
     assert_eq!(open.only_log().topic_id(), TopicId(TOPIC_ID.0));
+}
+
+#[tokio::test]
+async fn source_whose_removal_fails_anywhere_does_not_pass_for_the_log() {
+    for (nth, power_fails) in (1..5).flat_map(|nth| [(nth, None), (nth, Some(nth))]) {
+        let machine = Machine::new();
+        let (open, log) = machine.open().with_log();
+        let moved = open.promote(&log, &open.future(&log)).unwrap();
+        moved.append_as_leader(batch(1), LeaderEpoch(4), AppendOrigin::Client).unwrap();
+        let end = moved.flush_blocking().unwrap();
+        machine.from.disk.fail(Operation::Any, nth);
+        let removed = open.from.remove_moved(&orders()).await;
+        assert!(nth > 1 || removed.is_err());
+        let open = machine.stop(power_fails).open();
+        assert_eq!(open.only_log().log_end_offset(), end, "operation {nth}, {power_fails:?}");
+        assert!(open.from.misses(&orders(), TOPIC_ID), "operation {nth}, {power_fails:?}");
+    }
 }

@@ -15,7 +15,7 @@ use ottla_types::{LeaderEpoch, Offset};
 const BATCHES: i64 = 30;
 
 /// Creates a log of 30 batches of 3 records, 4 batches to a segment, all of it checkpointed.
-fn many_segments(world: &World) -> (Arc<LogDirectory>, Arc<Log>) {
+pub(super) fn many_segments(world: &World) -> (Arc<LogDirectory>, Arc<Log>) {
     let (directory, log) = one_log(world);
     log.set_config(TopicConfig { segment_bytes: 1_200, ..TopicConfig::default() });
     for _ in 0..BATCHES {

@@ -7,7 +7,7 @@ use crate::error::{StorageError, TruncateError};
 use crate::known::epochs::EpochHistory;
 use crate::known::incidents::IncidentKind;
 use crate::known::producers::Producers;
-use crate::known::transactions::{AbortedTransaction, Transactions};
+use crate::known::transactions::Transactions;
 use crate::partition_log::{Log, Starts, Trimming, Writer};
 use crate::segment::Segment;
 use crate::stored;
@@ -103,7 +103,13 @@ impl Log {
             false => format!("begun anew at {offset}: the leader's log does not reach back here"),
         };
         self.note_incident(IncidentKind::Truncated, start, end, self.size_bytes(), &reason);
-        let aborted = self.replace_producers(writer, producers, offset);
+        writer.producers.clear();
+        match producers {
+            Some(producers) => writer.producers.adopt(producers),
+            None if offset > Offset::ZERO => writer.producers.set_incomplete(),
+            None => {}
+        }
+        let aborted: Vec<_> = self.transactions.lock().aborted().copied().collect();
         let ends = &self.ends;
         // On the way back, recovery must not take the records that follow for committed.
         ends.high_watermark.fetch_min(starts.local.0, Ordering::AcqRel);
@@ -144,29 +150,11 @@ impl Log {
         self.set_log_end(offset);
         ends.flagged_end.store(offset.0, Ordering::Release);
         self.set_tiered_end(None);
-        self.forget_mirrored(writer);
         self.cuts.fetch_add(1, Ordering::AcqRel);
+        // Not before now: readers of the old segments needed the old ones.
+        self.set_transactions(Transactions::from_parts(writer.producers.open_transactions(), []));
+        self.forget_mirrored(writer);
         self.note_change();
         self.sync_directory()
-    }
-
-    /// Sets the producers and transactions of an empty log at `offset`. Returns the aborted transactions that it had.
-    fn replace_producers(
-        &self,
-        writer: &mut Writer,
-        producers: Option<Producers>,
-        offset: Offset,
-    ) -> Vec<AbortedTransaction> {
-        writer.producers.clear();
-        match producers {
-            Some(producers) => writer.producers.adopt(producers),
-            None if offset > Offset::ZERO => writer.producers.set_incomplete(),
-            None => {}
-        }
-        let mut transactions = self.transactions.lock();
-        let aborted = transactions.aborted().copied().collect();
-        *transactions = Transactions::from_parts(writer.producers.open_transactions(), []);
-        self.publish_first_unstable(&transactions);
-        aborted
     }
 }

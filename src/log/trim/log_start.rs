@@ -78,8 +78,9 @@ impl Log {
         {
             let mut writer = self.writer.lock();
             self.ends.high_watermark.fetch_max(offset.0, Ordering::AcqRel);
-            // Before the aborted transactions and the segments go: readers look at the starts afterwards.
+            // Before the epochs, the aborted transactions and the segments go: readers look at the starts afterwards.
             self.publish_starts(starts);
+            self.epochs.write().truncate_start(starts.log);
             self.transactions.lock().truncate_start(offset);
             self.forget_mirrored(&mut writer);
             self.segments.store(Arc::new(self.segments.load()[removed.len()..].to_vec()));
@@ -103,7 +104,6 @@ impl Log {
         self.store(|batch| {
             // These change behind the catalog's gate, so that no checkpoint stores them without the rest.
             self.aim_at(starts);
-            self.epochs.write().truncate_start(starts.log);
             // A checkpoint may have stored more than it has published yet.
             let same = Offset(self.ends.stored_recovery_point.load(Ordering::Acquire));
             stored::put_progress(batch, self, forgotten, same);

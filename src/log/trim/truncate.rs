@@ -113,6 +113,8 @@ impl Log {
     }
 
     fn cut(&self, writer: &mut Writer, cut: &Cut) -> Result<(), TruncateError> {
+        // A checkpoint that is filling its batch would store the old end with the new epochs and index.
+        self.shared.gate.between_batches(|| self.cuts.fetch_add(1, Ordering::AcqRel));
         let mut segments = Vec::clone(&self.segments.load());
         let (old_end, old_bytes) = (self.log_end_offset(), self.size_bytes());
         let removed = segments.split_off(cut.kept);
@@ -134,11 +136,7 @@ impl Log {
         let undone: Vec<AbortedTransaction> =
             transactions.aborted_from(cut.log_end).copied().collect();
         self.files().rewind(cut.log_end, &mut writer.producers, &mut transactions)?;
-        let mut current = self.transactions.lock();
-        *current = transactions;
-        current.replicated_to(self.high_watermark());
-        self.publish_first_unstable(&current);
-        drop(current);
+        self.set_transactions(transactions);
         self.forget_mirrored(writer);
 
         let bytes = old_bytes.saturating_sub(self.size_bytes());

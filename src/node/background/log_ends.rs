@@ -231,7 +231,9 @@ fn awaited(image: &Image, node: NodeId, directories: &[Arc<LogDirectory>]) -> Ve
                     }
                     None => (log.latest_epoch(), log.log_end_offset()),
                 };
-                let end = if log.is_stand_in() { LogEnd::of_stand_in(end) } else { end };
+                // Its copy in a directory that is offline may have gone on without it.
+                let is_in_doubt = log.is_stand_in() || log.moving_to().is_some();
+                let end = if is_in_doubt { LogEnd::of_stand_in(end) } else { end };
                 (directory, last_epoch, end)
             }
             None if partition.last_known_elr.contains(&node) => return None,

@@ -160,8 +160,9 @@ impl Partition {
         let standing = self.role.read();
         self.check_leads_mirror(&standing)?;
         let log = self.log();
-        let last_stable_offset = log.last_stable_offset();
         let (high_watermark, log_end) = (log.high_watermark(), log.log_end_offset());
+        // Afterwards: a high watermark that has risen in between would look like an open transaction.
+        let last_stable_offset = log.last_stable_offset().min(high_watermark);
         let uncommitted_bytes = self.intake.lock().uncommitted_bytes(high_watermark, log_end);
         Ok(MirrorPosition {
             leader_epoch: standing.leader_epoch,

@@ -266,7 +266,11 @@ impl Partition {
         self.is_leader_throttled.store(throttled.leader.has(index), Ordering::Release);
         self.is_follower_throttled.store(throttled.follower.has(index), Ordering::Release);
         self.is_balanced.store(throttled.balanced.has(index), Ordering::Release);
-        self.log().set_config(config.clone());
+        {
+            // A move between directories copies the configuration to the new log while it holds the role.
+            let _standing = self.role.read();
+            self.log().set_config(config.clone());
+        }
         let changed = self.with_leader(|leader, around| {
             leader.set_min_isr(config.min_isr);
             leader.advance(around);

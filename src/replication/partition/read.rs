@@ -441,7 +441,7 @@ impl Partition {
                 let high_watermark = self.log().high_watermark();
                 let limit = match isolation {
                     Isolation::ReadUncommitted => high_watermark,
-                    Isolation::ReadCommitted => self.log().last_stable_offset(),
+                    Isolation::ReadCommitted => self.log().last_stable_offset().min(high_watermark),
                 };
                 let preferred =
                     rack.as_deref().and_then(|rack| self.nearer_replica(rack, wanted.fetch_offset));
@@ -492,7 +492,7 @@ impl Partition {
         FetchedPartition {
             error: ErrorCode::None,
             high_watermark: bounds.high_watermark,
-            last_stable_offset: self.log().last_stable_offset(),
+            last_stable_offset: self.log().last_stable_offset().min(bounds.high_watermark),
             log_start_offset,
             records: records.held,
             unread: records.unread,

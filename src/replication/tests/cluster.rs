@@ -68,6 +68,9 @@ impl AlterIsr for Peers {
         &self,
         replicas: Vec<PlacedReplica>,
     ) -> BoxFuture<'static, Result<(), ErrorCode>> {
+        if let Some(error) = *self.0.refuses.lock() {
+            return Box::pin(std::future::ready(Err(error)));
+        }
         let is_recorded = |replica: &PlacedReplica| {
             let image = self.0.image.lock();
             let topic = image.topic_by_id(replica.topic_id);

@@ -1,11 +1,13 @@
 //! Several data directories: one fails without the other, and replicas move between them.
 
 use std::path::Path;
+use std::pin::pin;
 use std::sync::Arc;
 
 use super::cluster::{Cluster, batch, eventually, orders, records, settings};
+use super::held_offload::Held;
 use ottla_storage::Disk;
-use ottla_types::{ErrorCode, Offset, TopicPartition};
+use ottla_types::{DirectoryId, ErrorCode, Offset, TimestampMs, TopicId, TopicPartition};
 
 const DATA: &str = "/data";
 const MORE: &str = "/more";
@@ -16,6 +18,11 @@ fn lies_in(cluster: &Cluster, node: i32) -> std::path::PathBuf {
 
 async fn move_to(cluster: &Cluster, node: i32, path: &str) -> Result<(), ErrorCode> {
     cluster.node(node).replicas.alter_directory(&orders(), Path::new(path)).await
+}
+
+async fn until_nothing_is_missed(cluster: &Cluster, node: i32) {
+    let is_forgotten = || cluster.node(node).directory.missing_logs().is_empty();
+    eventually("the first directory to forget the log", is_forgotten).await;
 }
 
 async fn until_in(cluster: &Cluster, node: i32, path: &str) {
@@ -51,6 +58,7 @@ async fn replicas_move_between_log_dirs_while_they_serve() {
         eventually("the metadata to say where it lies", is_recorded).await;
         let is_removed = || cluster.node(node).directory.log(&orders()).is_none();
         eventually("the old log to be removed", is_removed).await;
+        until_nothing_is_missed(&cluster, node).await;
         assert!(second.futures().is_empty());
     }
     assert!(Arc::ptr_eq(&coordinator_side, &cluster.orders_on(1)), "the same replica all along");
@@ -113,10 +121,7 @@ async fn alter_replica_log_dirs_refuses_with_kafkas_errors() {
 
 #[tokio::test]
 async fn log_dir_move_resumes_after_restart_and_ends_with_its_topic() {
-    let mut cluster = Cluster::start(1, settings(1)).await;
-    let topic = cluster.create("orders", &[1]);
-    cluster.until_leading(1).await;
-    cluster.produce(1, 20, -1).await.unwrap();
+    let (mut cluster, topic) = single_replica().await;
     let second = cluster.node(1).second.clone().unwrap();
     let log = cluster.log_on(1);
     let config = ottla_topic_config::TopicConfig::clone(&log.config());
@@ -152,11 +157,8 @@ async fn copy_of_a_log_dir_move_stays_if_its_source_is_gone() {
 
 /// Returns a node whose only replica of `orders` has 20 records in its first directory, and no leader.
 async fn lone_replica_without_a_leader() -> Cluster {
-    let mut cluster = Cluster::start(1, settings(1)).await;
-    cluster.create("orders", &[1]);
-    cluster.until_leading(1).await;
+    let (cluster, _) = single_replica().await;
     cluster.record_directories();
-    cluster.produce(1, 20, -1).await.unwrap();
     cluster.node(1).directory.checkpoint().await.unwrap();
     cluster.change(None, &[]);
     cluster
@@ -194,7 +196,7 @@ async fn rule_eligible_copy_in_another_log_dir_is_a_stand_in_unless_it_is_whole(
         cluster.run(1).await;
         until_in(&cluster, 1, MORE).await;
         assert_eq!(cluster.log_on(1).is_stand_in(), !is_whole);
-        assert!(cluster.node(1).directory.missing_logs().is_empty());
+        until_nothing_is_missed(&cluster, 1).await;
     }
 }
 
@@ -269,4 +271,92 @@ async fn old_log_in_returning_log_dir_does_not_replace_the_current_one() {
     assert_eq!((second.logs().len(), second.strays().unwrap().len()), (0, 1));
     assert_eq!(second.strays().unwrap()[0].since_ms, None, "it may be the last copy");
     assert_eq!(cluster.log_on(1).log_end_offset(), Offset(5));
+}
+
+/// One node that leads `orders`, with 20 records.
+async fn single_replica() -> (Cluster, TopicId) {
+    let mut cluster = Cluster::start(1, settings(1)).await;
+    let topic = cluster.create("orders", &[1]);
+    cluster.until_leading(1).await;
+    cluster.produce(1, 20, -1).await.unwrap();
+    (cluster, topic)
+}
+
+#[tokio::test]
+async fn log_dir_move_that_waits_gives_no_recreated_topic_the_old_id() {
+    let (mut cluster, old) = single_replica().await;
+    let replicas = Arc::clone(&cluster.node(1).replicas);
+    let (other_move, name) =
+        (replicas.moves.turn_for(&TopicPartition::new("other", 0)).await, orders());
+    let mut request = pin!(replicas.alter_directory(&name, Path::new(MORE)));
+    assert!(futures::poll!(&mut request).is_pending());
+    cluster.remove(old);
+    let new = cluster.create("orders", &[1]);
+    let is_new = || replicas.partition(&name).is_ok_and(|it| it.topic_id() == new);
+    eventually("the new replica", is_new).await;
+    assert!(lies_in(&cluster, 1).starts_with(DATA));
+    drop(other_move);
+    request.await.unwrap();
+    until_in(&cluster, 1, MORE).await;
+    assert_eq!(cluster.log_on(1).topic_id(), new);
+}
+
+#[tokio::test]
+async fn cancelled_log_dir_move_lets_compaction_go_on() {
+    let (cluster, _) = single_replica().await;
+    let (replicas, log) = (&cluster.node(1).replicas, cluster.log_on(1));
+    cluster.configure("cleanup.policy", "compact");
+    let may_compact = || log.cleanable(TimestampMs(0)).is_some();
+    eventually("the new policy", may_compact).await;
+    move_to(&cluster, 1, MORE).await.unwrap();
+    let offload = &cluster.machine(1).offload;
+    offload.hold(Held::All);
+    eventually("the copy's job", || offload.held_jobs() > 0).await;
+    offload.hold(Held::Nothing);
+    move_to(&cluster, 1, DATA).await.unwrap();
+    assert!(replicas.moves.all().is_empty() && lies_in(&cluster, 1).starts_with(DATA));
+    offload.release();
+    eventually("compaction to go on", may_compact).await;
+}
+
+#[tokio::test]
+async fn rule_eligible_log_that_has_moved_is_missed_until_the_metadata_knows() {
+    let mut cluster = lone_replica_without_a_leader().await;
+    cluster.controller_refuses(Some(ErrorCode::NotController));
+    move_to(&cluster, 1, MORE).await.unwrap();
+    let is_removed = || cluster.node(1).directory.log(&orders()).is_none();
+    eventually("the old log to be removed", is_removed).await;
+    assert_eq!(move_to(&cluster, 1, DATA).await, Err(ErrorCode::ReplicaNotAvailable));
+    for (is_broken, lies_in, end) in [(false, MORE, 20), (true, DATA, 0), (false, MORE, 20)] {
+        cluster.kill(1).await;
+        cluster.machine(1).second_disk.set_broken(is_broken);
+        cluster.run(1).await;
+        until_in(&cluster, 1, lies_in).await;
+        let log = cluster.log_on(1);
+        assert_eq!(log.log_end_offset(), Offset(end));
+        assert!(end > 0 || log.is_stand_in(), "an empty log passes for the replica");
+    }
+}
+
+#[tokio::test]
+async fn rule_eligible_source_of_a_move_in_doubt_stays_as_a_stand_in() {
+    for is_target_replaced in [false, true] {
+        let mut cluster = lone_replica_without_a_leader().await;
+        let (log, second) = (cluster.log_on(1), cluster.node(1).second.clone().unwrap());
+        let mut target = second.directory_id();
+        if is_target_replaced {
+            target = DirectoryId(uuid::Uuid::from_u128(4_711));
+        } else {
+            // As a run without the source's disk makes it.
+            let empty = second.create(&orders(), log.topic_id(), settings(1)).unwrap();
+            empty.set_stand_in(true).await.unwrap();
+        }
+        log.set_moving_to(Some(target)).unwrap();
+        cluster.kill(1).await;
+        cluster.run(1).await;
+        until_in(&cluster, 1, DATA).await;
+        let log = cluster.log_on(1);
+        let found = (log.log_end_offset(), log.is_stand_in(), log.moving_to());
+        assert_eq!(found, (Offset(20), true, None), "replaced: {is_target_replaced}");
+    }
 }

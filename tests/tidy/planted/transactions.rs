@@ -148,9 +148,9 @@ pub const BUGS: &[Bug] = &[
         breaks: "readers of committed records get those of open transactions",
         edits: &[(
             "src/replication/partition/read.rs",
-            "                    Isolation::ReadCommitted => self.log().last_stable_offset(),",
+            "                    Isolation::ReadCommitted => self.log().last_stable_offset().min(high_watermark),",
             "                    Isolation::ReadCommitted if PLANTED => self.log().high_watermark(),
-                    Isolation::ReadCommitted => self.log().last_stable_offset(),",
+                    Isolation::ReadCommitted => self.log().last_stable_offset().min(high_watermark),",
         )],
     },
     Bug {
