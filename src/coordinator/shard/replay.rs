@@ -21,6 +21,9 @@ pub(super) enum ReplayError {
     /// The machine cannot decode a record.
     #[error("the record at offset {offset} cannot be understood: {error}")]
     Record { offset: Offset, error: DecodeError },
+    /// The machine may have a record whose tombstone was removed before it was read.
+    #[error("the log was compacted or repaired while it was read")]
+    Rewritten,
     /// The replay job did not finish.
     #[error(transparent)]
     Job(#[from] OffloadError),
@@ -31,7 +34,7 @@ impl ReplayError {
     pub(super) fn may_be_repaired(&self) -> bool {
         match self {
             ReplayError::Read(_) | ReplayError::Batch { .. } => true,
-            ReplayError::Record { .. } | ReplayError::Job(_) => false,
+            ReplayError::Record { .. } | ReplayError::Rewritten | ReplayError::Job(_) => false,
         }
     }
 }
@@ -76,10 +79,14 @@ impl<M: ShardMachine> Replay<M> {
         threads: &dyn Offload,
         buffer_bytes: usize,
     ) -> Result<Self, ReplayError> {
+        let pause = log.pause_compaction();
         while self.next < self.end {
             let log = Arc::clone(log);
             let piece = move || self.piece(&log, buffer_bytes);
             self = offload(threads, piece).await??;
+            if pause.was_rewritten() {
+                return Err(ReplayError::Rewritten);
+            }
         }
         Ok(self)
     }

@@ -57,6 +57,7 @@ impl<M: ShardMachine> Shard<M> {
                         self.fail();
                     }
                 }
+                Err(ReplayError::Rewritten) => continue,
                 loaded => break loaded,
             }
             tokio::time::sleep(backoff.next_pause()).await;

@@ -1,14 +1,18 @@
 //! Loading, lost leadership, ticks, metadata.
 
 use std::io::IoSlice;
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
+
 use super::world::{Command, Counter, TOPIC, World};
-use crate::shard::ShardMachine;
+use crate::shard::{ShardMachine, replay_stopped};
 use crate::shards::all_responses;
-use ottla_log::AppendOrigin;
+use ottla_log::{AppendOrigin, Log};
 use ottla_record::{BatchBuilder, EndTransactionMarker};
-use ottla_storage::OpenMode;
+use ottla_storage::{Offload, OpenMode};
+use ottla_topic_config::TopicConfig;
 use ottla_types::random::SeededRandom;
 use ottla_types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Random, TimestampMs};
 
@@ -258,5 +262,29 @@ async fn submit_to_all_collects_responses_from_the_shards_that_the_broker_leads(
     assert!(world.image().topic(TOPIC).is_some());
     world.coordinator.stop().await;
     assert_eq!(all().await, Ok(vec![]));
+    world.stop().await;
+}
+
+/// Notes before each piece of a replay whether the cleaner could take the log.
+#[derive(Debug)]
+struct BesideCleaner(Arc<Log>, Mutex<Vec<bool>>);
+
+impl Offload for BesideCleaner {
+    fn run(&self, job: Box<dyn FnOnce() + Send>) {
+        self.1.lock().push(self.0.cleanable(TimestampMs(0)).is_some());
+        job();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn compaction_waits_for_a_replay() {
+    let world = World::loaded(&[1, 2]).await;
+    add_committed(&world, 5).await;
+    let log = world.partition().log();
+    log.set_config(TopicConfig { cleanup_compact: true, ..TopicConfig::default() });
+    let threads = BesideCleaner(Arc::clone(&log), Mutex::default());
+    assert_eq!(replay_stopped(&log, Counter::default(), &threads).await.unwrap().total, 5);
+    assert_eq!(*threads.1.lock(), [false]);
+    assert!(log.cleanable(TimestampMs(0)).is_some());
     world.stop().await;
 }
