@@ -162,3 +162,63 @@ fn consumer_offsets_topic_is_compacted_and_keeps_offsets_across_a_restart() {
         }
     }
 }
+
+#[test]
+fn rule_tombstones_replica_that_was_away_learns_of_deleted_keys_and_aborted_transactions() {
+    let mut cluster =
+        Cluster::start(3, "log.cleaner.backoff.ms=50\ntransaction.state.log.num.partitions=1\n");
+    let config = [
+        ("cleanup.policy", "compact"),
+        ("delete.retention.ms", "0"),
+        ("max.compaction.lag.ms", "1"),
+        ("min.insync.replicas", "2"),
+    ];
+    cluster.create_topic("prices", 1, 3, &config);
+    let producer: ThreadedProducer<_> =
+        cluster.client().set("transactional.id", "shop").create().unwrap();
+    producer.init_transactions(PATIENCE).unwrap();
+    let write = |key: &str, payload: Option<&str>| {
+        producer.begin_transaction().unwrap();
+        producer.send(BaseRecord { payload, ..BaseRecord::to("prices").key(key) }).unwrap();
+        producer.flush(PATIENCE).unwrap();
+    };
+    let commit = |key, value| {
+        write(key, value);
+        producer.commit_transaction(PATIENCE).unwrap();
+    };
+    commit("deleted", Some("old"));
+    commit("tea", Some("right"));
+    write("tea", Some("aborted"));
+    cluster.await_in_sync("prices", 3);
+    let away = cluster.leader("prices", 0);
+    cluster.terminate(away);
+    producer.abort_transaction(PATIENCE).unwrap();
+    commit("deleted", None);
+    // The aborted record goes in one pass, its batch in another, and its marker two passes later.
+    for _ in 0..8 {
+        let leader = cluster.node(cluster.leader("prices", 0));
+        let passes = || leader.log_output().matches("removed_records").count();
+        let before = passes();
+        commit("other", Some("new"));
+        eventually("a compaction pass", || (passes() > before).then_some(()));
+    }
+
+    cluster.spawn(away);
+    cluster.await_in_sync("prices", 3);
+    eventually("the replica to lead again", || {
+        cluster.ottla_output(&[
+            "leader-election",
+            "--election-type",
+            "preferred",
+            "--all-topic-partitions",
+        ]);
+        (cluster.leader("prices", 0) == away).then_some(())
+    });
+    eventually("the deleted key to go, with its tombstone", || {
+        commit("other", Some("new"));
+        let mut values = last_values(&cluster, "prices").0;
+        values.remove(&b"other"[..])?;
+        assert_eq!(values.remove(&b"tea"[..]), Some(Some(b"right".to_vec())));
+        values.is_empty().then_some(())
+    });
+}

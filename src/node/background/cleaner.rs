@@ -168,6 +168,11 @@ impl Cleaner {
         let Some(mut cleaning) = offload(&*self.offload, begin).await? else { return Ok(None) };
         loop {
             let rate = self.rate()?;
+            // A replica that misses a tombstone keeps the key. One that misses a marker never ends the transaction, or
+            // ends it with its producer's next marker (rule `tombstones`).
+            if !self.are_all_replicas_in_sync(cleaning.log().topic_partition()) {
+                cleaning.keep_tombstones();
+            }
             let slice_bytes = slice_bytes(rate);
             let job = move || {
                 let step = cleaning.step(slice_bytes);
@@ -185,6 +190,11 @@ impl Cleaner {
                 }
             }
         }
+    }
+
+    fn are_all_replicas_in_sync(&self, name: &TopicPartition) -> bool {
+        let image = self.replicas.image();
+        image.partition(name).is_some_and(|it| it.replicas.iter().all(|node| it.in_isr(*node)))
     }
 
     /// Returns the bytes per second that are allowed now.
