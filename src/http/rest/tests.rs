@@ -350,6 +350,10 @@ async fn consumer_instance_commits_no_record_of_a_response_that_is_not_sent_yet(
             ("GET /consumers/g/instances/next/records?timeout=20000", "", "", 200, "\"offset\":0"),
         ];
         talk(&served, &dialogue).await;
+        if path == "/offsets" {
+            let sent = tokio::time::timeout(Duration::from_secs(20), &mut waiting).await;
+            assert!(sent.expect("it waits for no minimum any more").1.contains("\"offset\":0"));
+        }
         drop(waiting);
         served.stop().await;
     }

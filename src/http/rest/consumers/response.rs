@@ -199,6 +199,8 @@ impl Response {
     pub fn clear(&mut self) -> Offsets {
         (self.json, self.size_bytes, self.quiet) = (vec![b'['], 0, None);
         self.reservation.resize(0);
+        // It goes as soon as it has records again, or frequent commits would empty it again and again.
+        self.min_bytes = Some(0);
         std::mem::take(&mut self.firsts)
     }
 
