@@ -91,6 +91,8 @@ fn shutdown_is_not_clean_if_a_log_got_no_file_descriptor_for_its_sync() {
     let mut world = World::new();
     world.catalog = Arc::new(MemoryCatalog::new().on(&world.disk));
     let (directory, log) = one_log(&world);
+    // The first one also lists the directory, and would fail for that.
+    directory.checkpoint_blocking().unwrap();
     log.set_config(small_segments());
     for _ in 0..30 {
         log.append_as_leader(batch(3), LeaderEpoch(1), AppendOrigin::Client).unwrap();
