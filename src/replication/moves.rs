@@ -47,8 +47,8 @@ impl Replicas {
     /// LOG_DIR_NOT_FOUND if this node has no such directory; KAFKA_STORAGE_ERROR if that or the
     /// replica's own directory is offline; INVALID_REPLICA_ASSIGNMENT if it is cordoned and does not
     /// have the replica yet; REPLICA_NOT_AVAILABLE if the replica is not on this
-    /// node, or its move away from there is not recorded yet; UNKNOWN_TOPIC_OR_PARTITION; INVALID_TOPIC_EXCEPTION if the name is too long for a
-    /// future log.
+    /// node, or its move away from there is not recorded yet; UNKNOWN_TOPIC_OR_PARTITION;
+    /// INVALID_TOPIC_EXCEPTION if the name is too long for a future log.
     pub async fn alter_directory(&self, name: &TopicPartition, to: &Path) -> Result<(), ErrorCode> {
         // Wherever the replica is: the answer must not depend on that.
         if is_too_long_for_a_future(name) {
@@ -249,6 +249,10 @@ impl Replicas {
                 // there, it goes on without it.
                 self.note_moved(partition, directory);
                 return Step::Over;
+            }
+            // The next step begins the copy again.
+            Err(SwitchError::Promote(PromoteError::Before(CopyError::Outdated))) => {
+                return Step::Copied(Duration::ZERO);
             }
             Err(error) => {
                 tracing::error!(partition = %name, %error, "cannot move to the other directory");
