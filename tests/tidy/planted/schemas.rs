@@ -8,8 +8,8 @@ pub const BUGS: &[Bug] = &[
         breaks: "a new leader gives ids before it has read what the one before has given",
         edits: &[(
             "src/node/schemas/decider.rs",
-            "            if !self.schemas.reached(end).await {",
-            "            if !PLANTED && !self.schemas.reached(end).await {",
+            "            if !self.schemas.until(|applied| applied.is_some_and(is_current)).await {",
+            "            if !PLANTED && !self.schemas.until(|applied| applied.is_some_and(is_current)).await {",
         )],
     },
     Bug {
