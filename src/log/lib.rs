@@ -59,7 +59,7 @@ mod trim;
 pub use append::AppendInfo;
 pub use append::leading::{COPIED_BYTES, Prepared};
 pub use append::mirrored::{MirrorAppendError, SourceRecords, Taken, UnfitBatch};
-pub use batches::unpacking::unpack;
+pub use batches::unpacking::{UNPACKED_ON_WORKER_BYTES, offload_unpacking, unpack};
 pub use batches::validate::AppendOrigin;
 pub use compact::{CleanError, Cleanable, Cleaned, Cleaning, PassLimits, Step};
 pub use directory::free_space::kept_bytes;

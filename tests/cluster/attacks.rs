@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use ottla::protocol::header::encode_request;
 use ottla::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
-use ottla::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use ottla::protocol::{Part, Request};
+use ottla::protocol::messages::produce::{
+    PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
+};
+use ottla::protocol::{Message, Part, Reader, Request};
 use ottla::record::{BatchBuilder, Compression};
 use ottla::types::{Offset, TimestampMs};
 
@@ -74,7 +76,12 @@ pub fn never_reading(port: u16, count: usize) -> Vec<(TcpStream, usize)> {
 pub fn send_bombs(port: u16, count: usize, bomb: &[u8]) {
     let mut streams: Vec<TcpStream> = (0..count).map(|_| connect(port)).collect();
     streams.iter_mut().for_each(|stream| stream.write_all(bomb).expect("a produce request"));
-    streams.iter_mut().for_each(|stream| drop(answer(stream)));
+    for stream in &mut streams {
+        // The header has a correlation id, and no tagged fields.
+        let mut body = Reader::new(answer(stream).split_off(5).into());
+        let response = ProduceResponse::decode(&mut body, 9).expect("a response");
+        assert_eq!(response.responses[0].partition_responses[0].error_code, 0, "{response:?}");
+    }
 }
 
 /// Returns a produce request whose only batch unpacks to more than `size` bytes.

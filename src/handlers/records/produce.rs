@@ -231,12 +231,12 @@ impl Produce {
         if partition.validates_schemas() {
             // A mirrored topic says that it is read-only, whatever the records are.
             partition.check_takes_producers()?;
-            Box::pin(self.contracts.check(&partition.topic_partition().topic, &records)).await?;
+            Box::pin(self.contracts.check(&partition.log(), &records)).await?;
         }
         if terms.is_single {
             partition.produce_together(records, terms.acks, origin?).await
         } else {
-            partition.produce_as(records, terms.acks, origin?)
+            partition.produce_alone(records, terms.acks, origin?).await
         }
     }
 

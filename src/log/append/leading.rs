@@ -3,6 +3,8 @@
 
 use std::cell::RefCell;
 use std::io::IoSlice;
+use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use smallvec::{SmallVec, smallvec};
@@ -11,12 +13,13 @@ use crate::append::extent::{Extent, Filled};
 use crate::append::{AppendInfo, check_producer};
 use crate::batches::recompress::recompress;
 use crate::batches::stamp::{Head, stamp};
+use crate::batches::unpacking::{UNPACKED_ON_WORKER_BYTES, offload_unpacking};
 use crate::batches::validate::{AppendOrigin, Few, ValidBatch, validate};
 use crate::error::{AppendError, StorageError};
 use crate::known::producers::ProducerBatch;
 use crate::partition_log::{Log, Writer};
 use crate::together::rounds::Round;
-use ottla_record::{BatchHeader, HEADER_BYTES};
+use ottla_record::{BatchHeader, Compression, HEADER_BYTES};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{LeaderEpoch, Offset, ProducerId, TimestampMs};
 
@@ -25,6 +28,8 @@ use ottla_types::{LeaderEpoch, Offset, ProducerId, TimestampMs};
 pub const COPIED_BYTES: usize = 2 << 10;
 /// The most bytes that one write takes from batches that came at the same time.
 const WRITTEN_AT_ONCE_BYTES: u64 = 256 << 10;
+/// After a batch that took longer to unpack, other tasks get the worker.
+const UNPACKED_WITHOUT_YIELDING: Duration = Duration::from_micros(200);
 
 thread_local! {
     static COPIED: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
@@ -120,10 +125,50 @@ impl Log {
 
     /// Validates records for [`Log::append_prepared`] to this log.
     pub fn prepare(&self, records: Bytes, origin: AppendOrigin) -> Result<Prepared, AppendError> {
+        self.prepare_within(records, origin, usize::MAX)
+    }
+
+    /// As [`Log::prepare`], for an async worker. Batches that are large when unpacked go to another thread.
+    pub async fn prepare_or_offload(
+        self: &Arc<Self>,
+        records: Bytes,
+        origin: AppendOrigin,
+    ) -> Result<Prepared, AppendError> {
+        let is_packed = BatchHeader::parse(&records)
+            .and_then(|it| it.compression())
+            .is_ok_and(|it| it != Compression::None);
+        if !is_packed && self.config.load().compression.is_none() {
+            return self.prepare(records, origin);
+        }
+        let began = self.shared.clock.monotonic();
+        if records.len() <= UNPACKED_ON_WORKER_BYTES
+            && let Ok(prepared) =
+                self.prepare_within(records.clone(), origin, UNPACKED_ON_WORKER_BYTES)
+        {
+            // One request can have thousands of batches.
+            match self.shared.clock.monotonic().since(began) > UNPACKED_WITHOUT_YIELDING {
+                true => tokio::task::yield_now().await,
+                false => tokio::task::consume_budget().await,
+            }
+            return Ok(prepared);
+        }
+        // A batch that has failed for another reason fails there again.
+        let log = Arc::clone(self);
+        let prepared =
+            offload_unpacking(&*self.shared.offload, move || log.prepare(records, origin));
+        Box::pin(prepared).await.map_err(StorageError::from)?
+    }
+
+    fn prepare_within(
+        &self,
+        records: Bytes,
+        origin: AppendOrigin,
+        unpacked_bytes: usize,
+    ) -> Result<Prepared, AppendError> {
         self.check_appendable()?;
         let config = self.config.load();
         let at = self.shared.clock.stamp_time();
-        let mut batches = validate(records, origin, &config, at)
+        let mut batches = validate(records, origin, &config, at, unpacked_bytes)
             .inspect_err(|invalid| self.warn_of_invalid_header(invalid))?;
         if let Some(codec) = config.compression {
             recompress(&mut batches, codec, &config)?;

@@ -1,9 +1,12 @@
 //! Limits the memory that producers' batches take together when they are decompressed: a few KiB
-//! may unpack to hundreds of MiB, and many such batches may come at once.
+//! may unpack to hundreds of MiB, and many such batches may come at once. It takes seconds too, so the async workers, which also send
+//! the heartbeats, unpack only small batches.
 
 use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::Semaphore;
 
 use ottla_record::RecordError;
+use ottla_storage::{Offload, OffloadError, offload};
 
 /// The most that a batch may unpack to.
 const MAX_UNPACKED_BYTES: usize = 256 << 20;
@@ -11,7 +14,22 @@ const MAX_UNPACKED_BYTES: usize = 256 << 20;
 /// Batches that unpack to more than this take turns; the others are unpacked side by side.
 const UNPACKED_AT_ONCE_BYTES: usize = 16 << 20;
 
+/// The most that is unpacked on an async worker. It is enough for the default batches of Java and librdkafka.
+pub const UNPACKED_ON_WORKER_BYTES: usize = 1 << 20;
+
 static TURN: Mutex<()> = Mutex::new(());
+
+/// Jobs that wait for the turn must leave most threads to the flushes.
+static OFFLOADED: Semaphore = Semaphore::const_new(4);
+
+/// Runs a job that unpacks more than [`UNPACKED_ON_WORKER_BYTES`].
+pub async fn offload_unpacking<T: Send + 'static>(
+    threads: &dyn Offload,
+    job: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, OffloadError> {
+    let permit = OFFLOADED.acquire().await;
+    offload(threads, move || (job(), permit).0).await
+}
 
 /// The unpacked content. If it is large, it holds its turn until it is dropped.
 #[derive(Debug)]
@@ -25,10 +43,21 @@ pub struct Unpacked<T> {
 pub fn unpack<T>(
     within: impl Fn(usize) -> Result<T, RecordError>,
 ) -> Result<Unpacked<T>, RecordError> {
-    match within(UNPACKED_AT_ONCE_BYTES) {
-        Err(RecordError::TooLarge { .. }) => {
+    unpack_at_most(usize::MAX, within)
+}
+
+/// As [`unpack`], with a lower limit. Below 16 MiB it never waits.
+pub(crate) fn unpack_at_most<T>(
+    limit_bytes: usize,
+    within: impl Fn(usize) -> Result<T, RecordError>,
+) -> Result<Unpacked<T>, RecordError> {
+    match within(UNPACKED_AT_ONCE_BYTES.min(limit_bytes)) {
+        Err(RecordError::TooLarge { .. }) if limit_bytes > UNPACKED_AT_ONCE_BYTES => {
             let turn = TURN.lock();
-            Ok(Unpacked { content: within(MAX_UNPACKED_BYTES)?, _turn: Some(turn) })
+            Ok(Unpacked {
+                content: within(MAX_UNPACKED_BYTES.min(limit_bytes))?,
+                _turn: Some(turn),
+            })
         }
         unpacked => Ok(Unpacked { content: unpacked?, _turn: None }),
     }

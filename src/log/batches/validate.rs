@@ -8,7 +8,7 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 
 use crate::batches::frames::{Frame, walk};
-use crate::batches::unpacking::unpack;
+use crate::batches::unpacking::unpack_at_most;
 use crate::error::{InvalidBatch, RecordError};
 use crate::known::verification::VerificationGuard;
 use ottla_record::header_rule;
@@ -69,12 +69,13 @@ pub struct ValidBatch {
     pub needed_for: Option<Duration>,
 }
 
-/// Checks `records` against the format and the topic's configuration.
+/// Checks `records` against the format and the topic's configuration. No batch may unpack to more than `unpacked_bytes`.
 pub fn validate(
     records: Bytes,
     origin: AppendOrigin,
     config: &TopicConfig,
     now: TimestampMs,
+    unpacked_bytes: usize,
 ) -> Result<Few<ValidBatch>, InvalidBatch> {
     let total_bytes = records.len();
     let mut valid = Few::new();
@@ -93,7 +94,7 @@ pub fn validate(
             return Err(InvalidBatch::new(ErrorCode::CorruptMessage, message));
         }
         let batch = Batch { header, bytes: rest.split_to(size) };
-        valid.push(validate_batch(batch, origin, config, now)?);
+        valid.push(validate_batch(batch, origin, config, now, unpacked_bytes)?);
     }
     if valid.is_empty() {
         return Err(invalid_record(
@@ -115,6 +116,7 @@ fn validate_batch(
     origin: AppendOrigin,
     config: &TopicConfig,
     now: TimestampMs,
+    unpacked_bytes: usize,
 ) -> Result<ValidBatch, InvalidBatch> {
     if batch.bytes.len() > config.max_message_bytes {
         let message = format!(
@@ -132,7 +134,8 @@ fn validate_batch(
         TimestampType::LogAppendTime if origin != AppendOrigin::RaftLeader => Some(now),
         TimestampType::LogAppendTime | TimestampType::CreateTime => None,
     };
-    let (seen, needed_for) = validate_records(&batch, origin, config, append_time, now)?;
+    let (seen, needed_for) =
+        validate_records(&batch, origin, config, append_time, now, unpacked_bytes)?;
     let Batch { header, bytes } = batch;
     let corrected_max_timestamp =
         (append_time.is_none() && seen != header.max_timestamp).then_some(seen);
@@ -197,6 +200,7 @@ fn validate_records(
     config: &TopicConfig,
     append_time: Option<TimestampMs>,
     now: TimestampMs,
+    unpacked_bytes: usize,
 ) -> Result<(TimestampMs, Option<Duration>), InvalidBatch> {
     let header = &batch.header;
     let decompressed;
@@ -205,8 +209,9 @@ fn validate_records(
         Compression::None => &batch.bytes[ottla_record::HEADER_BYTES..],
         codec => {
             let packed = &batch.bytes[ottla_record::HEADER_BYTES..];
-            decompressed = unpack(|limit_bytes| codec.decompress(packed, limit_bytes))
-                .map_err(|error| format_error(&error))?;
+            decompressed =
+                unpack_at_most(unpacked_bytes, |limit_bytes| codec.decompress(packed, limit_bytes))
+                    .map_err(|error| format_error(&error))?;
             if origin.is_client() {
                 check.max_bytes = config.max_decompressed_message_bytes;
             }

@@ -40,7 +40,8 @@ fn clients_faulty_delays_are_refused_by_record() {
     let headers = [(DELAY_MS, "5"), (DELIVER_AT, "1700000000"), ("a", "x"), (DELAY_MS, "10s")];
     for codec in Compression::ALL {
         let sent = with_headers(plain().compression(codec), START, &headers);
-        let check = |origin| validate(sent.clone(), origin, &TopicConfig::default(), START);
+        let check =
+            |origin| validate(sent.clone(), origin, &TopicConfig::default(), START, usize::MAX);
         for origin in [AppendOrigin::Client, AppendOrigin::Transaction(None)] {
             let error = check(origin).unwrap_err();
             let blamed: Vec<i32> = error.record_errors.iter().map(|it| it.batch_index).collect();
@@ -77,7 +78,7 @@ fn delay_counts_from_the_timestamp_that_is_stored() {
     ] {
         let config = TopicConfig { timestamp_type, ..TopicConfig::default() };
         let sent = with_headers(plain(), TimestampMs(at), &[header]);
-        let valid = validate(sent, AppendOrigin::Client, &config, START).ok();
+        let valid = validate(sent, AppendOrigin::Client, &config, START, usize::MAX).ok();
         let found = valid.map(|valid| valid[0].needed_for.unwrap().as_millis());
         assert_eq!(found, expected_ms, "{timestamp_type:?} {at} {header:?}");
     }

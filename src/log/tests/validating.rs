@@ -12,7 +12,7 @@ use ottla_topic_config::TopicConfig;
 use ottla_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 fn check(records: &Bytes, config: &TopicConfig) -> Result<(), InvalidBatch> {
-    validate(records.clone(), AppendOrigin::Client, config, START).map(|_| ())
+    validate(records.clone(), AppendOrigin::Client, config, START, usize::MAX).map(|_| ())
 }
 
 /// Changes some header bytes of the batch and corrects its checksum.
@@ -138,7 +138,9 @@ fn every_batch_that_passes_validation_can_be_decoded() {
     for at in ottla_record::HEADER_BYTES..good.len() {
         for byte in 0..=255 {
             let sent = changed(&good, at, &[byte]);
-            let Ok(valid) = validate(sent, AppendOrigin::Client, &config, START) else { continue };
+            let Ok(valid) = validate(sent, AppendOrigin::Client, &config, START, usize::MAX) else {
+                continue;
+            };
             taken += 1;
             let batch = Batch { header: valid[0].header.clone(), bytes: valid[0].bytes.clone() };
             let what = format!("byte {at} is {byte}");

@@ -9,13 +9,19 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::Schemas;
+use ottla_log::{Log, UNPACKED_ON_WORKER_BYTES, offload_unpacking, unpack};
 use ottla_metadata::{ConfigMap, MetadataSource};
-use ottla_record::{self as record, Header, Record};
+use ottla_record::{self as record, Header, Record, RecordError, Records};
 use ottla_replication::ProduceError;
 use ottla_schema::framing::{self, SchemaId};
 use ottla_schema::registry::{Page, Registry};
 use ottla_types::SubjectStrategy;
 use ottla_types::{ErrorCode, TopicName};
+
+/// A small compressed batch can have millions of records. After so many, only the first with each schema is named in errors.
+const RECORDS_NAMED: i32 = 10_000;
+/// The most schemas that one batch may name.
+const MOST_SCHEMAS: usize = 20_000;
 
 /// Checks records before they are appended.
 pub struct Contracts {
@@ -47,15 +53,28 @@ impl Contracts {
     ///
     /// # Errors
     /// INVALID_RECORD, with a sentence for each faulty record.
-    pub async fn check(&self, topic: &TopicName, records: &Bytes) -> Result<(), ProduceError> {
-        let image = self.metadata.image();
+    pub async fn check(&self, log: &Log, records: &Bytes) -> Result<(), ProduceError> {
+        let (topic, image) = (&log.topic_partition().topic, self.metadata.image());
         let Some(configs) = image.topic(topic).map(|topic| &topic.configs) else { return Ok(()) };
         let terms = Terms {
             topic: topic.clone(),
             key: required_strategy("key", configs),
             value: required_strategy("value", configs),
         };
-        let named = terms.named(records);
+        let named = match terms.named(records, UNPACKED_ON_WORKER_BYTES) {
+            Err(RecordError::TooLarge { .. }) => {
+                let (terms, records) = (terms.clone(), records.clone());
+                let job = move || {
+                    unpack(|limit_bytes| terms.named(&records, limit_bytes)).map(|it| it.content)
+                };
+                offload_unpacking(log.offload(), job)
+                    .await
+                    .map_err(|_| ErrorCode::KafkaStorageError)?
+            }
+            named => named,
+        };
+        // Damaged batches are left to the log, which refuses them.
+        let named = named.unwrap_or_default();
         let Err(_) = terms.judge(&self.schemas.view(), &named) else { return Ok(()) };
         // The schema may have been registered a moment ago, through another node.
         self.schemas.catch_up().await;
@@ -102,23 +121,29 @@ impl Terms {
         }
     }
 
-    /// Collects the schemas that records name. Damaged batches are left to the log, which refuses
-    /// them.
-    fn named(&self, records: &Bytes) -> Named {
+    /// Collects the schemas that the records of the first batch name. The log refuses a request with more batches.
+    fn named(&self, records: &Bytes, limit_bytes: usize) -> Result<Named, RecordError> {
         let mut named = Named::new();
-        let batches = record::batches(records).map_while(Result::ok);
-        for records in batches.map_while(|batch| batch.records().ok()) {
-            for (index, record) in (0..).zip(&records) {
-                for part in [Part::Key, Part::Value] {
-                    if self.strategy(part).is_some()
-                        && let Some(id) = part.named(record)
-                    {
-                        named.entry((part, id)).or_default().push(index);
+        let Some(batch) = record::batches(records).next().transpose()? else { return Ok(named) };
+        for (index, record) in
+            (0..).zip(Records::new(batch.header.clone(), batch.content(limit_bytes)?)?)
+        {
+            let record = record?;
+            for part in [Part::Key, Part::Value] {
+                if self.strategy(part).is_some()
+                    && let Some(id) = part.named(&record)
+                {
+                    let indexes = named.entry((part, id)).or_default();
+                    if index < RECORDS_NAMED || indexes.is_empty() {
+                        indexes.push(index);
                     }
                 }
             }
+            if named.len() > MOST_SCHEMAS {
+                break;
+            }
         }
-        named
+        Ok(named)
     }
 
     fn judge(&self, registry: &Registry, named: &Named) -> Result<(), ProduceError> {
@@ -131,6 +156,13 @@ impl Terms {
         }
         record_errors.sort();
         match record_errors.first() {
+            None if named.len() > MOST_SCHEMAS => Err(ProduceError {
+                code: ErrorCode::InvalidRecord,
+                message: format!(
+                    "the batch names more than {MOST_SCHEMAS} schemas: send smaller batches"
+                ),
+                record_errors,
+            }),
             None => Ok(()),
             Some((_, first)) => Err(ProduceError {
                 code: ErrorCode::InvalidRecord,
@@ -178,6 +210,32 @@ impl Terms {
                 "the {part} names schema {id}, which is not registered under {subject}, the subject \
                  of topic {topic}"
             )),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use ottla_record::BatchBuilder;
+    use ottla_types::{Offset, TimestampMs};
+
+    #[test]
+    fn schema_validation_names_a_bounded_number_of_records() {
+        let terms = Terms {
+            topic: TopicName::new("orders"),
+            key: None,
+            value: Some(SubjectStrategy::default()),
+        };
+        for (schemas, errors) in [(1, 10_000), (30_000, 20_001)] {
+            let mut batch = BatchBuilder::new(Offset::ZERO);
+            for index in 0..30_000_i32 {
+                let value = [&[0][..], &(index % schemas).to_be_bytes()].concat();
+                batch.push(TimestampMs(1), None, Some(&value), &[]).unwrap();
+            }
+            let named = terms.named(&batch.build().unwrap(), usize::MAX).unwrap();
+            assert_eq!(named.values().map(Vec::len).sum::<usize>(), errors);
         }
     }
 }

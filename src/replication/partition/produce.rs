@@ -106,7 +106,7 @@ impl Partition {
         self.produce_as(records, acks, AppendOrigin::Client)
     }
 
-    /// Does the same as [`Partition::produce_as`], but small batches that come at the same time share
+    /// Does the same as [`Partition::produce_alone`], but small batches that come at the same time share
     /// one write. If the future is dropped, the records may be appended all the same.
     pub async fn produce_together(
         self: &Arc<Self>,
@@ -115,12 +115,22 @@ impl Partition {
         origin: AppendOrigin,
     ) -> Result<Produced, ProduceError> {
         self.log().open_for_append().await;
-        if records.len() > TOGETHER_BYTES {
-            return self.produce_as(records, acks, origin);
+        let pending = self.prepare_or_offload(records, acks, origin).await?;
+        if pending.size_bytes > TOGETHER_BYTES {
+            return self.append(pending);
         }
-        let pending = self.prepare(records, acks, origin, None)?;
         let result = self.appends.0.submit(pending, |round| self.append_round(round)).await;
         result.unwrap_or_else(|Unserved| Err(ErrorCode::UnknownServerError.into()))
+    }
+
+    /// Does the same as [`Partition::produce_as`], but unpacks no large batch on an async worker.
+    pub async fn produce_alone(
+        self: &Arc<Self>,
+        records: Bytes,
+        acks: i16,
+        origin: AppendOrigin,
+    ) -> Result<Produced, ProduceError> {
+        self.append(self.prepare_or_offload(records, acks, origin).await?)
     }
 
     /// Does the same as [`Partition::produce`], in the name of `origin`.
@@ -164,14 +174,34 @@ impl Partition {
         origin: AppendOrigin,
         required_epoch: Option<LeaderEpoch>,
     ) -> Result<PendingAppend, ProduceError> {
+        self.check_request(acks, required_epoch)?;
+        let size_bytes = records.len();
+        let prepared = self.log().prepare(records, origin)?;
+        Ok(PendingAppend { prepared, size_bytes, acks, required_epoch })
+    }
+
+    async fn prepare_or_offload(
+        &self,
+        records: Bytes,
+        acks: i16,
+        origin: AppendOrigin,
+    ) -> Result<PendingAppend, ProduceError> {
+        self.check_request(acks, None)?;
+        let size_bytes = records.len();
+        let prepared = self.log().prepare_or_offload(records, origin).await?;
+        Ok(PendingAppend { prepared, size_bytes, acks, required_epoch: None })
+    }
+
+    fn check_request(
+        &self,
+        acks: i16,
+        required_epoch: Option<LeaderEpoch>,
+    ) -> Result<(), ProduceError> {
         self.check_live()?;
         if !(-1..=1).contains(&acks) {
             return Err(ErrorCode::InvalidRequiredAcks.into());
         }
-        Self::judge(&self.role.read(), acks, required_epoch)?;
-        let size_bytes = records.len();
-        let prepared = self.log().prepare(records, origin)?;
-        Ok(PendingAppend { prepared, size_bytes, acks, required_epoch })
+        Self::judge(&self.role.read(), acks, required_epoch)
     }
 
     /// Checks that records may be appended under `standing` (rule `acks`). They ask for `acks`, and

@@ -7,6 +7,8 @@ use super::cluster::{Cluster, batch, eventually, orders};
 use super::held_offload::Held;
 use super::reading::{consumer, wanted};
 use crate::{FetchPartition, FetchSpec, Isolation, ListOffset, ListOffsetCaller};
+use ottla_log::{AppendOrigin, UNPACKED_ON_WORKER_BYTES};
+use ottla_record::{BatchBuilder, Compression};
 use ottla_types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
 async fn commits_go_on(cluster: &Cluster) {
@@ -108,4 +110,29 @@ async fn commits_go_on_while_another_partition_of_the_follower_catches_up() {
     assert_eq!(cluster.log_on(2).log_end_offset(), Offset(0));
     follower.release();
     cluster.until_same(&[1, 2]).await;
+}
+
+#[tokio::test]
+async fn only_small_batches_are_decompressed_on_the_async_workers() {
+    let cluster = Cluster::with_orders(3).await;
+    commits_go_on(&cluster).await;
+    let packed = |bytes| {
+        let mut builder = BatchBuilder::new(Offset::ZERO).compression(Compression::Zstd);
+        builder.push(TimestampMs(1), None, Some(&vec![0; bytes]), &[]).unwrap();
+        builder.build().unwrap()
+    };
+    let (leader, large) = (cluster.orders_on(1), packed(UNPACKED_ON_WORKER_BYTES));
+    cluster.machine(1).offload.hold(Held::All);
+    let small = async {
+        let produced = leader.produce_together(packed(1_000), 1, AppendOrigin::Client).await;
+        cluster.machine(1).offload.release();
+        produced
+    };
+    let (alone, together, small) = futures::join!(
+        leader.produce_alone(large.clone(), 1, AppendOrigin::Client),
+        leader.produce_together(large, 1, AppendOrigin::Client),
+        small
+    );
+    let first = small.unwrap().base_offset;
+    assert!(first < alone.unwrap().base_offset && first < together.unwrap().base_offset);
 }
