@@ -50,9 +50,9 @@ impl LogDirectory {
     ) -> Result<Arc<Log>, CreateError> {
         // The future log would take the catalog's knowledge of that one for its own.
         self.forget_missing_blocking(topic_partition)?;
-        let mut futures = self.futures.write();
-        if let Some(log) = futures.get(topic_partition).filter(|log| log.topic_id == topic_id) {
-            return Ok(Arc::clone(log));
+        let _none_is_made = self.shared.making.lock();
+        if let Some(log) = self.future(topic_partition).filter(|log| log.topic_id == topic_id) {
+            return Ok(log);
         }
         if self.log(topic_partition).is_some() {
             return Err(CreateError::LiesHere(topic_partition.clone()));
@@ -77,7 +77,7 @@ impl LogDirectory {
             ..LogParts::empty(name.clone(), topic_id, path, config, segment)
         };
         let log = Log::from_parts(Arc::clone(&self.shared), parts);
-        futures.insert(name, Arc::clone(&log));
+        self.futures.write().insert(name, Arc::clone(&log));
         Ok(log)
     }
 
