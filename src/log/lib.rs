@@ -92,6 +92,7 @@ pub use known::names::{
 pub use known::owner::LogOwner;
 pub use known::producers::{Mirrored, ProducerState};
 pub use known::recovery_summary::RecoverySummary;
+pub use known::removed::RemovedTombstones;
 pub use known::transactions::AbortedTransaction;
 pub use known::verification::VerificationGuard;
 pub use moving::promote::{CheckpointTurn, PromoteError, settle_moves};

@@ -24,6 +24,7 @@ use crate::known::incidents::{Incident, IncidentKind, Incidents};
 use crate::known::owner::LogOwner;
 use crate::known::producers::{ProducerState, Producers};
 use crate::known::recovery_summary::RecoverySummary;
+use crate::known::removed::RemovedTombstones;
 use crate::known::transactions::Transactions;
 use crate::known::verification::{VerificationGuard, Verifications};
 use crate::log_ends::{EntryPosition, LogEnds};
@@ -35,8 +36,8 @@ use ottla_meters::Histogram;
 use ottla_storage::{Disk, Offload};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{
-    Clock, DirectoryId, LeaderEpoch, Monotonic, Offset, ProducerEpoch, ProducerId, TimestampMs,
-    TopicId, TopicPartition, watch,
+    Clock, DirectoryId, LeaderEpoch, Monotonic, Offset, ProducerEpoch, ProducerId, Random,
+    TimestampMs, TopicId, TopicPartition, watch,
 };
 
 /// Numbers the logs of the process, across its directories.
@@ -49,8 +50,17 @@ pub(crate) struct Writer {
     pub(crate) verifications: Verifications,
     /// Time at which the active segment was created or opened.
     pub(crate) active_since: TimestampMs,
-    /// In a future log, the source's `rewrites` when the copy began. None if it began in an earlier run.
-    pub(crate) source_rewrites: Option<u64>,
+    pub(crate) outdated: Vec<OutdatedFile>,
+}
+
+/// A segment from before the log was emptied to be copied again.
+#[derive(Debug)]
+pub(crate) struct OutdatedFile {
+    /// The epoch of that log's last record.
+    pub(crate) epoch: LeaderEpoch,
+    /// That log's end.
+    pub(crate) end: Offset,
+    pub(crate) path: PathBuf,
 }
 
 /// The turn to remove or replace records of a log: retention, truncation and compaction take it. They hold it while the
@@ -94,6 +104,7 @@ pub struct DirectoryShared {
     pub(crate) path: PathBuf,
     pub disk: Arc<dyn Disk>,
     pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) random: Arc<dyn Random>,
     pub(crate) offload: Arc<dyn Offload>,
     pub(crate) gate: CatalogGate,
     pub(crate) flush_timers: FlushTimers<Log>,
@@ -174,8 +185,8 @@ pub struct Log {
     pub(crate) is_copied: AtomicBool,
     /// See [`Log::pause_compaction`].
     pub(crate) compaction_pauses: AtomicU64,
-    /// Incremented before and after compaction, or the repair of a compacted log, publishes other records.
-    pub(crate) rewrites: AtomicU64,
+    /// Held while segments that lack more tombstones are published.
+    pub(crate) removed: Mutex<RemovedTombstones>,
     /// See [`Log::is_stand_in`].
     pub(crate) is_stand_in: AtomicBool,
     /// Its entry in [`DirectoryShared::log_ends`].
@@ -207,6 +218,7 @@ pub(crate) struct LogParts {
     pub(crate) high_watermark: Offset,
     pub(crate) recovery_point: Offset,
     pub(crate) compacted: Offset,
+    pub(crate) removed: RemovedTombstones,
     /// Sorted by base offset; never empty.
     pub(crate) segments: Vec<Arc<Segment>>,
     pub(crate) epochs: EpochHistory,
@@ -237,6 +249,7 @@ impl LogParts {
             high_watermark: Offset::ZERO,
             recovery_point: Offset::ZERO,
             compacted: Offset::ZERO,
+            removed: RemovedTombstones::default(),
             segments: vec![segment],
             epochs: EpochHistory::default(),
             transactions: Transactions::default(),
@@ -304,7 +317,7 @@ impl Log {
                 producers: parts.producers,
                 verifications: Verifications::new(OPENED_LOGS.fetch_add(1, Ordering::Relaxed)),
                 active_since: now,
-                source_rewrites: None,
+                outdated: Vec::new(),
             }),
             epochs: RwLock::new(parts.epochs),
             transactions: Mutex::new(parts.transactions),
@@ -340,7 +353,7 @@ impl Log {
             is_replacing: AtomicBool::new(false),
             is_copied: AtomicBool::new(false),
             compaction_pauses: AtomicU64::new(0),
-            rewrites: AtomicU64::new(0),
+            removed: Mutex::new(parts.removed),
             is_stand_in: AtomicBool::new(parts.is_stand_in),
             end_entry: EntryPosition::default(),
             recovery: parts.summary,

@@ -19,7 +19,7 @@ use crate::read::leases::Leases;
 use crate::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX};
 use ottla_meters::Histogram;
 use ottla_storage::{Catalog, Disk, Offload, cores};
-use ottla_types::{Clock, DirectoryId, Monotonic, TimestampMs, watch};
+use ottla_types::{Clock, DirectoryId, Monotonic, Random, TimestampMs, watch};
 
 /// Interval between two searches for stray logs.
 const STRAYS_LOOKED_FOR: Duration = Duration::from_secs(60);
@@ -42,6 +42,7 @@ impl DirectoryShared {
         path: PathBuf,
         disk: Arc<dyn Disk>,
         clock: Arc<dyn Clock>,
+        random: Arc<dyn Random>,
         offload: Arc<dyn Offload>,
         catalog: Arc<dyn Catalog>,
     ) -> Self {
@@ -51,6 +52,7 @@ impl DirectoryShared {
             path,
             disk,
             clock,
+            random,
             offload,
             gate: CatalogGate::new(catalog),
             flush_timers: FlushTimers::default(),

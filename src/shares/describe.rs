@@ -136,15 +136,18 @@ impl SharePartitions {
         start: Offset,
         end: Offset,
     ) -> Option<i64> {
-        let offsets = start.max(replica.log().log_start_offset())..end;
-        if offsets.is_empty() {
-            return None;
+        let mut from = start.max(replica.log().log_start_offset());
+        // Compaction leaves an empty batch of each leader epoch, which may span many offsets.
+        for _ in 0..8 {
+            let offsets = (from < end).then_some(from..end)?;
+            let headers =
+                self.context.replicas.batch_headers(replica, offsets, 8, usize::MAX).await.ok()?;
+            if let Some(first) = headers.iter().find(|it| it.record_count > 0 && !it.is_control()) {
+                return Some(first.max_timestamp.0);
+            }
+            from = headers.last()?.next_offset();
         }
-        let headers =
-            self.context.replicas.batch_headers(replica, offsets, 8, usize::MAX).await.ok()?;
-        let first =
-            headers.iter().find(|header| header.record_count > 0 && !header.is_control())?;
-        Some(first.max_timestamp.0)
+        None
     }
 }
 

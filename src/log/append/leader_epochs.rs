@@ -24,6 +24,7 @@ impl Log {
     }
 
     fn begin(&self, epoch: LeaderEpoch) -> Result<(), StorageError> {
+        self.end_copy()?;
         let _writer = self.writer.lock();
         self.check_open()?;
         self.epochs.write().begin(epoch, self.log_end_offset());

@@ -5,6 +5,7 @@ use ottla_record::{
     BatchHeader, Compression, ControlType, HEADER_BYTES, MAX_DECOMPRESSED_BYTES, RecordError,
     Retained, emptied, raw_records,
 };
+use ottla_types::{ProducerEpoch, ProducerId};
 
 /// The result of compacting a batch.
 #[derive(Debug, PartialEq, Eq)]
@@ -24,6 +25,8 @@ pub struct Counts {
     pub read: u64,
     /// The records that stay.
     pub kept: u64,
+    /// The markers that go, and the tombstones that go although no later record has their key.
+    pub expired: u64,
 }
 
 /// Calls `look` with the unpacked records of a batch.
@@ -101,6 +104,12 @@ fn mark(
         let offset = header.base_offset.plus(i64::from(record.offset_delta));
         let stays = decision.stays(rule, header, offset, record.key, record.has_value);
         has_tombstone |= stays && !record.has_value && !decision.is_beyond(offset);
+        let deletes_key = || {
+            !record.has_value
+                && !rule.drops_records
+                && record.key.is_some_and(|key| decision.is_last(key, offset))
+        };
+        counts.expired += u64::from(!stays && (header.is_control() || deletes_key()));
         counts.read += 1;
         counts.kept += u64::from(stays);
         flags.push(stays);
@@ -109,6 +118,17 @@ fn mark(
         return Err(RecordError::Invalid("the batch holds another number of records than it says"));
     }
     Ok((counts, has_tombstone && !header.is_control()))
+}
+
+/// Returns a batch without records and producer, which keeps only the offsets, the time and the leader epoch of `header`.
+pub fn placeholder(header: &BatchHeader) -> Result<(BatchHeader, Vec<u8>), RecordError> {
+    emptied(&BatchHeader {
+        attributes: 0,
+        producer_id: ProducerId::NONE,
+        producer_epoch: ProducerEpoch(-1),
+        base_sequence: -1,
+        ..header.clone()
+    })
 }
 
 fn without_records(header: &BatchHeader, rule: Rule) -> Result<Outcome, RecordError> {
@@ -131,7 +151,7 @@ mod tests {
     use crate::compact::decide::{LastOf, Passed};
     use crate::compact::offset_map::OffsetMap;
     use ottla_record::{Batch, BatchBuilder, batches};
-    use ottla_types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
+    use ottla_types::{Offset, TimestampMs};
 
     const NOW: TimestampMs = TimestampMs(1_000);
 

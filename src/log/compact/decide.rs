@@ -186,9 +186,13 @@ impl Decision {
             return false;
         }
         let Some(key) = key else { return false };
-        let is_last = self.map.get(key).is_none_or(|last| offset >= last);
         let is_needed = has_value || header.delete_horizon().is_none_or(|until| self.now < until);
-        is_last && is_needed
+        is_needed && self.is_last(key, offset)
+    }
+
+    /// True if no later record of the key is known.
+    pub fn is_last(&self, key: &[u8], offset: Offset) -> bool {
+        self.map.get(key).is_none_or(|last| offset >= last)
     }
 
     /// True if keys were not looked for at this offset.

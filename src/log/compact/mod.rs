@@ -4,6 +4,7 @@
 //! - `pass`: [`Cleaning`], one compaction of one log, step by step
 //! - `pause`: stops passes while somebody reads the whole log
 //! - `reader`: reads a segment batch by batch
+//! - `removed`: tells those who copy the log that tombstones are gone
 //!
 //! Pure:
 //! - `range`: selects the part of a log to compact, how urgent that is, and the segments to merge
@@ -23,7 +24,7 @@
 //!    the next one goes on.
 //! 4. The segments are rewritten from the log's start on. Batches keep their offsets, epoch, producer and codec. A
 //!    batch that loses nothing keeps its bytes. The last batch of a producer stays even without records. So does the
-//!    last one of each new segment, so that segments follow each other without gaps.
+//!    last one of each new segment, so that segments follow each other without gaps, and the first of each leader epoch.
 //! 5. `log::replace` puts each new file in the place of the old segments, safely across crashes.
 //! 6. The catalog stores how far the log is compacted. A truncation lowers that offset.
 
@@ -35,6 +36,7 @@ mod pass;
 mod pause;
 pub(crate) mod range;
 mod reader;
+pub(crate) mod removed;
 
 use std::sync::atomic::Ordering;
 
@@ -96,11 +98,12 @@ impl Log {
     /// Notes that no key occurs twice below `to`. Fails if the log's count of cuts is no longer
     /// `cuts`. A crash may lose the note: the next pass then finds nothing to do.
     pub(crate) fn note_compacted(&self, to: Offset, cuts: u64) -> Result<(), CleanError> {
-        let _trimming = self.trimming.lock();
+        let trimming = self.trimming.lock();
         self.check_writable()?;
         if self.cuts() != cuts {
             return Err(CleanError::Interrupted("the log was truncated"));
         }
+        self.create_removed_file(&trimming)?;
         self.ends.compacted.store(to.0, Ordering::Release);
         let id = self.topic_id_partition();
         let stored = self.shared.gate.lazily(|batch| stored::put_compacted(batch, id, to));

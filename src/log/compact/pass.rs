@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::compact::batch::{Counts, Outcome, clean, control_type, with_content};
+use crate::compact::batch::{Counts, Outcome, clean, control_type, placeholder, with_content};
 use crate::compact::decide::{Decision, LastOf, Passed};
 use crate::compact::offset_map::OffsetMap;
 use crate::compact::range::{Cleanable, Sealed, groups};
@@ -18,7 +18,7 @@ use crate::replace::ReplacementFile;
 use crate::segment::{ReadMode, Segment};
 use ottla_record::{BatchHeader, RecordError, raw_records};
 use ottla_topic_config::TopicConfig;
-use ottla_types::{Offset, ProducerId, TimestampMs};
+use ottla_types::{LeaderEpoch, Offset, ProducerId, TimestampMs};
 
 /// The resources that a pass may use.
 #[derive(Debug, Clone, Copy)]
@@ -135,6 +135,8 @@ struct Mapping {
 #[derive(Debug)]
 struct Writing {
     decision: Decision,
+    /// That of the batch before.
+    epoch: Option<LeaderEpoch>,
     end: Offset,
     groups: VecDeque<Vec<Arc<Segment>>>,
     group: Option<Group>,
@@ -289,6 +291,8 @@ impl Cleaning {
     }
 
     fn begin_writing(&mut self, mapping: Mapping) -> Result<Stage, CleanError> {
+        // A transaction's records replace older ones, and its commit marker may lie beyond the recovery point.
+        self.log.flush_blocking()?;
         let Mapping { map, producers, .. } = mapping;
         self.cleaned.keys = map.key_count() as u64;
         self.cleaned.map_memory_bytes = map.memory_bytes() as u64;
@@ -312,6 +316,7 @@ impl Cleaning {
                 producers: log.producer_states().into_iter().map(last).collect(),
                 passed: Passed::new(aborted),
             },
+            epoch: None,
             end,
             groups: groups.into_iter().map(|group| sealed[group].to_vec()).collect(),
             group: None,
@@ -346,7 +351,7 @@ impl Cleaning {
             Some((header, range)) => {
                 let batch = reader.bytes(range);
                 bytes = batch.len() as u64;
-                let written = group.take(&mut writing.decision, &header, batch, &mut self.flags);
+                let written = group.take(&mut writing, &header, batch, &mut self.flags);
                 bytes += written.map_err(|error| match error {
                     TakeError::Record(error) => {
                         CleanError::Read(bad_batch(reader.segment(), &header, &error))
@@ -395,6 +400,7 @@ impl Cleaning {
         cleaned.new_segments += 1;
         cleaned.records.read += group.records.read;
         cleaned.records.kept += group.records.kept;
+        cleaned.records.expired += group.records.expired;
         Ok(())
     }
 }
@@ -414,16 +420,22 @@ impl Group {
     /// Compacts one batch and writes what is left of it. Returns the number of written bytes.
     fn take(
         &mut self,
-        decision: &mut Decision,
+        writing: &mut Writing,
         header: &BatchHeader,
         batch: &[u8],
         flags: &mut Vec<bool>,
     ) -> Result<u64, TakeError> {
         let must_stay = header.next_offset() == self.next_offset;
-        let (outcome, counts) =
-            clean(decision, header, batch, must_stay, flags).map_err(TakeError::Record)?;
+        let (outcome, counts) = clean(&mut writing.decision, header, batch, must_stay, flags)
+            .map_err(TakeError::Record)?;
         self.records.read += counts.read;
         self.records.kept += counts.kept;
+        self.records.expired += counts.expired;
+        if counts.expired > 0 {
+            self.file.lacks_tombstones_below = Some(header.next_offset());
+        }
+        let epoch = header.partition_leader_epoch;
+        let begins_epoch = writing.epoch.replace(epoch) != Some(epoch);
         match outcome {
             Outcome::AsItIs => {
                 self.file.append(batch, header).map_err(TakeError::Replace)?;
@@ -431,6 +443,13 @@ impl Group {
             }
             Outcome::Changed(header, bytes) => {
                 self.changed = true;
+                self.file.append(&bytes, &header).map_err(TakeError::Replace)?;
+                Ok(bytes.len() as u64)
+            }
+            // A copy of the log learns from it where the epoch begins (rule `ends`).
+            Outcome::Gone if begins_epoch => {
+                let (header, bytes) = placeholder(header).map_err(TakeError::Record)?;
+                self.changed |= bytes != batch;
                 self.file.append(&bytes, &header).map_err(TakeError::Replace)?;
                 Ok(bytes.len() as u64)
             }

@@ -3,6 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
+use crate::known::removed::RemovedTombstones;
 use crate::partition_log::Log;
 use ottla_topic_config::TopicConfig;
 
@@ -10,13 +11,13 @@ use ottla_topic_config::TopicConfig;
 #[derive(Debug)]
 pub struct CompactionPause<'a> {
     log: &'a Log,
-    rewrites: u64,
+    removed: RemovedTombstones,
 }
 
 impl CompactionPause<'_> {
-    /// True if records may have been removed all the same: by a repair, or by a pass that was just replacing segments.
+    /// True if tombstones may have been removed all the same: by a repair, or by a pass that was just replacing segments.
     pub fn was_rewritten(&self) -> bool {
-        self.log.was_rewritten_since(self.rewrites)
+        self.log.removed_tombstones() != self.removed
     }
 }
 
@@ -29,16 +30,7 @@ impl Drop for CompactionPause<'_> {
 impl Log {
     pub fn pause_compaction(&self) -> CompactionPause<'_> {
         self.compaction_pauses.fetch_add(1, Ordering::AcqRel);
-        CompactionPause { log: self, rewrites: self.rewrites() }
-    }
-
-    pub(crate) fn rewrites(&self) -> u64 {
-        self.rewrites.load(Ordering::Acquire)
-    }
-
-    /// An odd count was taken in the middle of a rewrite.
-    pub(crate) fn was_rewritten_since(&self, rewrites: u64) -> bool {
-        self.rewrites() != rewrites || rewrites % 2 == 1
+        CompactionPause { log: self, removed: self.removed_tombstones() }
     }
 
     /// Returns why a pass that began with the settings `began` must not go on, if it must not.
@@ -50,6 +42,10 @@ impl Log {
             || config.delete_retention > began.delete_retention
         {
             return Err("the topic's settings now keep more records");
+        }
+        // A repair may be half done, and a changed offset or epoch passes the checksum.
+        if self.has_damage_outside(None) {
+            return Err("the log is corrupt, and waits for its repair");
         }
         if self.is_copied.load(Ordering::Acquire) {
             return Err("the log is moving to another directory");

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use crate::error::ReadError;
 use crate::segment::Segment;
+use crate::segment::scan::misplaced;
 use ottla_record::{BatchHeader, HEADER_BYTES, verify_crc};
+use ottla_types::Offset;
 
 /// Reads the batches of a segment from a position on.
 #[derive(Debug)]
@@ -13,6 +15,8 @@ pub struct BatchReader {
     segment: Arc<Segment>,
     position: u64,
     end: u64,
+    /// The offset after the batch before.
+    floor: Offset,
     buffer: Vec<u8>,
     /// Position in the file at which the buffer begins.
     from: u64,
@@ -29,8 +33,8 @@ impl BatchReader {
         mut buffer: Vec<u8>,
     ) -> Self {
         buffer.clear();
-        let end = segment.size_bytes();
-        Self { segment, position, end, buffer, from: position, window_bytes }
+        let (end, floor) = (segment.size_bytes(), segment.base_offset());
+        Self { segment, position, end, floor, buffer, from: position, window_bytes }
     }
 
     pub fn segment(&self) -> &Arc<Segment> {
@@ -61,6 +65,10 @@ impl BatchReader {
         let range = self.start()..self.start() + size_bytes;
         verify_crc(&header, &self.buffer[range.clone()])
             .map_err(|error| corrupt(&self.segment, error.to_string()))?;
+        if let Some(reason) = misplaced(&self.segment, &header.span(), self.floor) {
+            return Err(corrupt(&self.segment, reason));
+        }
+        self.floor = header.next_offset();
         self.position += size_bytes as u64;
         Ok(Some((header, range)))
     }

@@ -81,6 +81,7 @@ pub(crate) fn open(
         path.clone(),
         Arc::clone(&environment.disk),
         Arc::clone(&environment.clock),
+        Arc::clone(&environment.random),
         Arc::clone(&environment.offload),
         catalog,
     ));
@@ -424,7 +425,14 @@ fn note_missing(
         if name == format!("{METADATA_TOPIC}-0") {
             return Err(OpenError::LostMetadataLog(shared.path.join(name)));
         }
-        tracing::error!(topic_id = %id.topic_id, name, "the directory of a log is gone");
+        match log.moving_to {
+            Some(to) => {
+                tracing::warn!(name, directory_id = %to, "the log has moved to another log directory, which this start needs")
+            }
+            None => {
+                tracing::error!(topic_id = %id.topic_id, name, "the directory of a log is gone")
+            }
+        }
         damage.lost()?;
         if let Some(name) = &log.topic_partition
             && taken.insert(name)

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use crate::compact::removed::REMOVED_FILE;
 use crate::directory::damage::DamageNotes;
 use crate::directory::tail::{NoBatch, Tail, check_batch};
 use crate::directory::to_open::LogToOpen;
@@ -18,8 +19,9 @@ use crate::known::names::STAND_IN;
 use crate::known::owner::LogOwner;
 use crate::known::producers::{Forgotten, Producers};
 use crate::known::recovery_summary::RecoverySummary;
+use crate::known::removed::RemovedTombstones;
 use crate::known::transactions::{AbortedTransaction, Transactions};
-use crate::partition_log::{Log, LogParts, Starts};
+use crate::partition_log::{Log, LogParts, OutdatedFile, Starts};
 use crate::replace::swap::finish_swaps;
 use crate::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX, Segment, base_offset_of};
 use crate::shared::{DirectoryShared, warn_of_damaged};
@@ -67,6 +69,9 @@ struct Recovery<'a> {
     local_start: Offset,
     /// `None` if the folder has no such file, and `Some(None)` if it is damaged.
     start_file: Option<Option<StartFile>>,
+    /// Likewise.
+    removed: Option<Option<RemovedTombstones>>,
+    outdated: Vec<OutdatedFile>,
     is_stand_in: bool,
     recovery_point: Offset,
     segments: Vec<Arc<Segment>>,
@@ -116,6 +121,8 @@ impl<'a> Recovery<'a> {
             log_start: progress.first_offset(),
             local_start: Offset(progress.log_start),
             start_file: None,
+            removed: None,
+            outdated: Vec::new(),
             is_stand_in: false,
             recovery_point: Offset(progress.recovery_point),
             segments: Vec::new(),
@@ -202,8 +209,11 @@ impl<'a> Recovery<'a> {
                 self.shared.discard_later(self.path.join(&entry.name), Duration::ZERO);
             } else if entry.name.ends_with(DAMAGED_SUFFIX) {
                 warn_of_damaged(&self.path.join(&entry.name));
+                self.outdated.extend(OutdatedFile::of(self.path.join(&entry.name)));
             } else if entry.name == START_FILE {
                 self.start_file = Some(StartFile::read(&**disk, &self.path)?);
+            } else if entry.name == REMOVED_FILE {
+                self.removed = Some(RemovedTombstones::read(self.shared, &self.path)?);
             } else if entry.name == STAND_IN {
                 self.is_stand_in = true;
             } else if let Some(base) = base_offset_of(&entry.name) {
@@ -452,6 +462,14 @@ impl<'a> Recovery<'a> {
         let recovery_point =
             if self.summary.rebuilt { self.local_start } else { self.recovery_point };
         let compacted = self.stored.compacted.unwrap_or(Offset::ZERO);
+        let removed = match self.removed {
+            Some(Some(removed)) => removed,
+            Some(None) => RemovedTombstones::assumed(self.shared, high_watermark),
+            None if compacted > self.local_start => {
+                RemovedTombstones::assumed(self.shared, compacted)
+            }
+            None => RemovedTombstones::default(),
+        };
         if compacted > log_end {
             // Correct it before anything is appended there.
             let id = TopicIdPartition {
@@ -475,6 +493,7 @@ impl<'a> Recovery<'a> {
                 high_watermark,
                 recovery_point: recovery_point.min(log_end),
                 compacted: compacted.min(log_end),
+                removed,
                 segments: self.segments,
                 epochs: self.tail.epochs,
                 transactions: self.tail.transactions,
@@ -488,6 +507,7 @@ impl<'a> Recovery<'a> {
         );
         opened.ends.stored_high_watermark.store(stored_high_watermark, Ordering::Release);
         opened.ends.durable_epoch.store(durable_epoch, Ordering::Release);
+        opened.writer.lock().outdated = self.outdated;
         forget_what_is_gone(&opened, &self.stored.segments, &self.stored.aborted)?;
         correct_start_file(&opened, self.start_file)?;
         Ok(opened)

@@ -170,7 +170,7 @@ fn publish(stored: StoredNote) {
     if let Some(number) = incidents {
         log.incidents.lock().note_stored(number);
     }
-    let _writer = log.writer.lock();
+    let writer = log.writer.lock();
     if log.cuts.load(Ordering::Acquire) != plan.cuts {
         return;
     }
@@ -185,6 +185,8 @@ fn publish(stored: StoredNote) {
     if let Some(epoch) = epoch {
         log.ends.durable_epoch.fetch_max(epoch.0, Ordering::AcqRel);
     }
+    drop(writer);
+    log.delete_outdated();
 }
 
 impl Log {

@@ -10,11 +10,13 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use crate::compact::batch::placeholder;
 use crate::error::{MendError, ReadError};
 use crate::integrity::finding::Finding;
 use crate::integrity::verify::SegmentCheck;
 use crate::known::applied::end_of_transaction;
 use crate::known::epochs::EpochHistory;
+use crate::known::removed::RemovedTombstones;
 use crate::known::transactions::AbortedTransaction;
 use crate::partition_log::Log;
 use crate::replace::ReplacementFile;
@@ -162,6 +164,11 @@ impl Mending {
         self.aborted_there = aborted.into_iter().collect();
     }
 
+    /// Notes the tombstones that the other replica of a compacted log lacks. This log then lacks them too.
+    pub fn note_removed(&mut self, theirs: RemovedTombstones) {
+        self.file.lacks_tombstones_below = Some(theirs.end.min(self.log.high_watermark()));
+    }
+
     /// Passes a batch. Returns true if it was aborted, and this log has forgotten that with the records.
     fn is_forgotten(&mut self, batch: &Batch) -> Result<bool, MendError> {
         let (id, offset) = (batch.header.producer_id, batch.header.base_offset);
@@ -230,11 +237,16 @@ impl Mending {
             known => return unfit(format!("leader epoch {epoch}, and not {known:?}")),
         }
         self.next = next;
-        if self.is_forgotten(batch)? {
-            ottla_types::reached!("log: a repair leaves out aborted records");
-            return Ok(());
-        }
+        let is_forgotten = self.is_forgotten(batch)?;
         self.keep_markers_below(base)?;
+        if is_forgotten {
+            ottla_types::reached!("log: a repair leaves out aborted records");
+            // It may be the first of its epoch.
+            let (header, bytes) =
+                placeholder(header).map_err(|error| MendError::Unfit(error.to_string()))?;
+            self.written = next;
+            return Ok(self.file.append(&bytes, &header)?);
+        }
         if header.record_count == 0 && self.aborted.contains_key(&base) {
             // Our marker takes the place of this empty batch.
             return Ok(());
@@ -293,12 +305,21 @@ impl Mending {
 }
 
 impl Log {
+    /// Seals the active segment if it may lack tombstones, as a new replica's does. A repair has to replace it then. Blocks.
+    pub fn seal_compacted_part_blocking(&self) -> Result<(), MendError> {
+        let active = self.active();
+        match active.size_bytes() > 0 && active.base_offset() < self.removed_tombstones().end {
+            true => self.close_for_mending(&active),
+            false => Ok(()),
+        }
+    }
+
     /// Seals `segment` if it is still written to, so that it can be mended.
     fn close_for_mending(&self, segment: &Arc<Segment>) -> Result<(), MendError> {
         let mut writer = self.writer.lock();
         if Arc::ptr_eq(&self.active(), segment) {
             self.check_writable()?;
-            tracing::info!(log = %self.topic_partition, "closing the corrupt active segment");
+            tracing::info!(log = %self.topic_partition, "closing the active segment for a repair");
             self.roll_at_end(&mut writer)?;
         }
         Ok(())

@@ -19,6 +19,11 @@ impl Log {
         self.rot.found.load_full()
     }
 
+    /// True if a segment is known to be damaged, other than the one with the base offset `except`.
+    pub(crate) fn has_damage_outside(&self, except: Option<Offset>) -> bool {
+        self.damage().iter().any(|it| Some(it.segment) != except && self.has_segment(it.segment))
+    }
+
     /// The segments with known damage, and those that a reader could not read, by base offset.
     pub fn segments_to_mend(&self) -> Vec<Offset> {
         let mut bases = self.rot.suspects.lock().clone();

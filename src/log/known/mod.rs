@@ -8,6 +8,7 @@
 //! - `index`: the positions of a segment's batches; `read_ends`: the ends of recent reads
 //! - `incidents`: the reasons why a log was cut, rebuilt or found damaged
 //! - `recovery_summary`: the findings of opening a log
+//! - `removed`: the tombstones that compaction has removed
 //! - `owner`: the cluster that a log belongs to
 //! - `names`: the names of directories
 
@@ -20,5 +21,6 @@ pub(crate) mod owner;
 pub mod producers;
 pub(crate) mod read_ends;
 pub(crate) mod recovery_summary;
+pub(crate) mod removed;
 pub mod transactions;
 pub(crate) mod verification;

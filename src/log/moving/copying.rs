@@ -4,10 +4,9 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-use crate::error::{AppendError, CopyError, ReadError, StorageError};
+use crate::error::{AppendError, CopyError, StorageError};
 use crate::partition_log::Log;
-use crate::segment::ReadMode;
-use ottla_types::{LeaderEpoch, Offset};
+use ottla_types::LeaderEpoch;
 
 impl Log {
     /// Copies the next records of `source`, about `max_bytes` of them, after cutting off what
@@ -67,48 +66,22 @@ impl Log {
     }
 
     /// True if `source` may have lost the tombstone of a record that was copied.
-    pub(super) fn is_outdated_copy_of(&self, source: &Log) -> Result<bool, ReadError> {
-        let start = self.local_log_start_offset().max(source.local_log_start_offset());
-        let end = self.log_end_offset();
-        if start >= end {
-            return Ok(false);
-        }
-        if let Some(rewrites) = self.writer.lock().source_rewrites {
-            return Ok(source.was_rewritten_since(rewrites));
-        }
-        // The copy began in an earlier run. A record goes no later than its tombstone, and that shows in the size.
-        let is_compacted = source.config().cleanup_compact
-            || source.compacted_to() > source.local_log_start_offset();
-        let size = |log: &Log| -> Result<u64, ReadError> {
-            Ok(log.bytes_below(end)?.saturating_sub(log.bytes_below(start)?))
-        };
-        Ok(is_compacted
-            && size(self)? != size(source).inspect_err(|error| source.suspect(error))?)
-    }
-
-    /// The size of the local batches that end below `offset`.
-    fn bytes_below(&self, offset: Offset) -> Result<u64, ReadError> {
-        let mut bytes = 0;
-        for segment in self.segments.load_full().iter().filter(|it| it.base_offset() < offset) {
-            let later = match segment.next_offset() > offset {
-                true => segment.headers_from(offset, ReadMode::Blocking).next().transpose()?,
-                false => None,
-            };
-            bytes += later.map_or(segment.size_bytes(), |batch| batch.position);
-        }
-        Ok(bytes)
+    pub(super) fn is_outdated_copy_of(&self, source: &Log) -> bool {
+        self.size_bytes() > 0 && self.removed_tombstones() != source.removed_tombstones()
     }
 
     fn empty_if_outdated(&self, source: &Log) -> Result<(), CopyError> {
-        let rewrites = source.rewrites();
-        if self.is_outdated_copy_of(source)? {
+        let theirs = source.removed_tombstones();
+        if self.removed_tombstones() == theirs {
+            return Ok(());
+        }
+        if self.size_bytes() > 0 {
             // Until damage is repaired, this log may have the only sound copy.
             source.check_undamaged(source.local_log_start_offset()..source.log_end_offset())?;
             tracing::info!(log = %self.topic_partition, "the move begins again: the log was compacted or repaired since it began");
             self.truncate_fully_and_start_at_blocking(source.local_log_start_offset())?;
         }
-        self.writer.lock().source_rewrites = Some(rewrites);
-        Ok(())
+        Ok(self.set_removed(&self.trimming.lock(), theirs)?)
     }
 
     /// Cuts this log back to the point up to which it agrees with `source`.

@@ -153,7 +153,7 @@ impl LogDirectory {
 /// Step 2.
 fn complete(future: &Log, source: &Log) -> Result<(), CopyError> {
     // Clients wait now, so this is not the time to copy everything again.
-    if future.is_outdated_copy_of(source)? {
+    if future.is_outdated_copy_of(source) {
         return Err(CopyError::Outdated);
     }
     while future.copy_from(source, LAST_COPY_BYTES)? > 0 {}

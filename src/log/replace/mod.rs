@@ -50,6 +50,8 @@ pub struct ReplacementFile {
     gone: Vec<AbortedTransaction>,
     /// True if it may have records that later ones supersede. They would outlive a tombstone in the compacted part.
     pub(crate) is_uncompacted: bool,
+    /// Set if it may lack tombstones or markers that the old segments have.
+    pub(crate) lacks_tombstones_below: Option<Offset>,
     /// The settings with which a compaction pass wrote it.
     pub(crate) compacted_by: Option<Arc<TopicConfig>>,
 }
@@ -103,6 +105,7 @@ impl ReplacementFile {
             is_cleaned: true,
             gone: Vec::new(),
             is_uncompacted: false,
+            lacks_tombstones_below: None,
             compacted_by: None,
         })
     }
@@ -221,8 +224,14 @@ impl Log {
         mut new: ReplacementFile,
     ) -> Result<Replaced, ReplaceError> {
         new.finish()?;
-        let _trimming = self.trimming.lock();
+        let trimming = self.trimming.lock();
         let first = self.check_replaceable(old, &new)?;
+        let is_mixed =
+            new.is_uncompacted && self.has_damage_outside(Some(new.segment.base_offset()));
+        let removed = match new.lacks_tombstones_below {
+            Some(end) => self.store_removal(&trimming, end, is_mixed)?,
+            None => self.removed_tombstones(),
+        };
         self.rename_to_swap(&mut new)?;
         // Readers of the old segments need them for longer than the catalog has them.
         self.transactions.lock().remember_aborted(new.gone.iter().copied());
@@ -243,10 +252,11 @@ impl Log {
         let writer = self.writer.lock();
         let mut segments = Vec::clone(&self.segments.load());
         segments.splice(first..first + old.len(), [Arc::clone(&segment)]);
-        let rewrite = u64::from(new.is_uncompacted || new.compacted_by.is_some());
-        self.rewrites.fetch_add(rewrite, Ordering::AcqRel);
-        self.segments.store(Arc::new(segments));
-        self.rewrites.fetch_add(rewrite, Ordering::AcqRel);
+        {
+            let mut published = self.removed.lock();
+            self.segments.store(Arc::new(segments));
+            *published = removed;
+        }
         // A reader that has read the old segments and misses their aborted transactions sees this, and reads again.
         let cuts = self.cuts.fetch_add(1, Ordering::AcqRel) + 1;
         self.transactions.lock().forget_aborted(&new.gone);

@@ -2,6 +2,7 @@
 //! stores.
 
 use std::collections::BTreeMap;
+use std::io::IoSlice;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -452,4 +453,62 @@ fn damage_stops_a_compaction_pass_and_is_reported_for_mending() {
     overwrite(original[original.len() - 2]);
     compact(&world, &log);
     assert_eq!(content(&log), ["1:b=2", "2:a=3"], "nothing was removed on the damage's account");
+}
+
+/// Otherwise the copy, as a leader, would accept a follower's divergent tail that ends in the gap.
+#[test]
+fn rule_ends_copy_of_a_compacted_log_knows_where_each_epoch_begins() {
+    let world = World::new();
+    let (directory, log) = compacted_log(&world);
+    for epoch in [0, 0, 1, 1, 2, 2] {
+        log.append_as_leader(
+            keyed("a", Some("1"), START),
+            LeaderEpoch(epoch),
+            AppendOrigin::Client,
+        )
+        .unwrap();
+        settle(&directory, &log);
+        compact(&world, &log);
+    }
+    assert_eq!(content(&log), ["5:a=1"]);
+    let (_directory, copy) = compacted_log(&World::new());
+    while copy.copy_from(&log, 1_000).unwrap() > 0 {}
+    assert_eq!(copy.epochs(), log.epochs());
+}
+
+#[test]
+fn compaction_takes_no_record_with_a_corrupt_base_offset_for_an_older_one() {
+    let world = World::new();
+    let (directory, log) = compacted_log(&world);
+    write(&world, &log, &[("b", Some("1"))]);
+    settle(&directory, &log);
+    compact(&world, &log);
+    write(&world, &log, &[("a", Some("old")), ("a", Some("new")), ("c", Some("1"))]);
+    settle(&directory, &log);
+    let file = world.disk.open(&log.path().join(file_name(Offset(1))), OpenMode::Write).unwrap();
+    file.write_at(&[IoSlice::new(&[0])], keyed("a", Some("old"), START).len() as u64 + 7).unwrap();
+    assert!(matches!(pass(&log, LIMITS, START, 1_000), Err(CleanError::Read(_))));
+    assert_eq!(log.segments_to_mend(), [Offset(1)]);
+}
+
+#[test]
+fn compaction_syncs_the_commit_marker_before_it_removes_the_older_value() {
+    let world = World::new();
+    let (directory, log) = compacted_log(&world);
+    write(&world, &log, &[("a", Some("old"))]);
+    let mut new = BatchBuilder::new(Offset::ZERO)
+        .producer(ProducerId(2), ProducerEpoch(0), 0)
+        .transactional();
+    new.push(START, Some(b"a"), Some(b"new"), &[]).unwrap();
+    append(&log, new.build().unwrap(), in_transaction(&log, 2));
+    settle(&directory, &log);
+    let commit = EndTransactionMarker { committed: true, coordinator_epoch: LeaderEpoch(0) };
+    append(
+        &log,
+        commit.batch(START, ProducerId(2), ProducerEpoch(0)).unwrap(),
+        AppendOrigin::Coordinator,
+    );
+    log.set_high_watermark(Offset(3));
+    assert_eq!(compact(&world, &log).records.kept, 1);
+    assert_eq!(log.flushed_offset(), Offset(3));
 }

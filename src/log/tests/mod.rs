@@ -12,6 +12,7 @@
 //! - `brought_along`: logs of other clusters and programs
 //! - `forgetting`: retention and deleted records against a model
 //! - `compacting`, `compaction_model`: compaction, step by step and against a model
+//! - `tombstones`: what a log remembers of removed ones
 //! - `failing`: failing and full disks
 //! - `damage`: a table of the outcome of each kind of damage
 //! - `moving`: a log moves to another data directory
@@ -58,6 +59,7 @@ mod slow_disk;
 mod stand_ins;
 mod tiering;
 mod together;
+mod tombstones;
 mod truncating;
 mod validating;
 mod verifying;

@@ -309,8 +309,8 @@ fn moved_log_still_hides_aborted_records_that_its_source_compacted_away() {
     settle(&open.from, &log);
     assert!(pass(&log, LIMITS, now, 1_000).unwrap().is_none(), "the cleaner waits");
     log.is_copied_no_more();
-    assert!(log.cleanable(now).is_some(), "until the copy is given up");
-    // A pass does this once no batch of the transaction is left.
+    pass(&log, LIMITS, now, 1_000).unwrap().expect("until the copy is given up");
+    // A later pass does the same once no batch of the transaction is left.
     let gone = aborted_between(&log, Offset::ZERO, Offset(100));
     log.page_in_aborted(&log.trimming.lock()).unwrap();
     log.transactions.lock().forget_aborted(&gone);

@@ -7,7 +7,7 @@ use crate::known::epochs::{EpochHistory, EpochStart};
 use crate::known::producers::Producers;
 use crate::object::snapshot::ProducerSnapshot;
 use crate::partition_log::{Log, Starts};
-use crate::trim::anew::Beginning;
+use crate::trim::anew::{Beginning, OUT_OF_RANGE};
 use ottla_storage::offload;
 use ottla_types::{LeaderEpoch, Offset};
 
@@ -52,6 +52,7 @@ impl Log {
             starts: Starts { log: log_start, local: next_offset },
             epochs,
             producers: producers.map(|it| Producers::from_parts(it.states, it.forgotten)),
+            reason: OUT_OF_RANGE,
         };
         let trimming = self.trimming.lock();
         let mut writer = self.writer.lock();

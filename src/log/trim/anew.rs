@@ -14,6 +14,8 @@ use crate::stored;
 use ottla_storage::offload;
 use ottla_types::Offset;
 
+pub(crate) const OUT_OF_RANGE: &str = "the leader's log does not reach back here";
+
 /// The state of a log that was just emptied.
 pub(crate) struct Beginning {
     /// The next batch is appended here. The local start may lie within that batch.
@@ -23,6 +25,8 @@ pub(crate) struct Beginning {
     pub(crate) epochs: EpochHistory,
     /// `None` if they are unknown.
     pub(crate) producers: Option<Producers>,
+    /// For the log's incidents, unless it has remote records.
+    pub(crate) reason: &'static str,
 }
 
 impl Log {
@@ -44,11 +48,24 @@ impl Log {
         &self,
         offset: Offset,
     ) -> Result<(), TruncateError> {
+        self.begin_anew_because(offset, OUT_OF_RANGE)
+    }
+
+    /// The same, with the reason that the log's incidents show.
+    pub(crate) fn begin_anew_because(
+        &self,
+        offset: Offset,
+        reason: &'static str,
+    ) -> Result<(), TruncateError> {
         let trimming = self.trimming.lock();
         let mut writer = self.writer.lock();
         self.check_open()?;
         tracing::info!(log = %self.topic_partition, at = %offset, "the log is emptied, and begins anew");
-        self.start_anew(&trimming, &mut writer, self.beginning_at(offset, offset))
+        self.start_anew(
+            &trimming,
+            &mut writer,
+            Beginning { reason, ..self.beginning_at(offset, offset) },
+        )
     }
 
     /// The beginning at `next_offset` that keeps local records from `local_start` on, and the remote ones before that.
@@ -60,7 +77,7 @@ impl Log {
             epochs = self.epochs.read().clone();
             epochs.truncate_end(next_offset);
         }
-        Beginning { next_offset, starts, epochs, producers: None }
+        Beginning { next_offset, starts, epochs, producers: None, reason: OUT_OF_RANGE }
     }
 
     /// Empties the log. A failure poisons it, unless nothing has changed.
@@ -95,12 +112,12 @@ impl Log {
         writer: &mut Writer,
         beginning: Beginning,
     ) -> Result<(), StorageError> {
-        let Beginning { next_offset: offset, starts, epochs, producers } = beginning;
+        let Beginning { next_offset: offset, starts, epochs, producers, reason } = beginning;
         let removed = Vec::clone(&self.segments.load());
         let (start, end) = (self.local_log_start_offset(), self.log_end_offset());
         let reason = match starts.has_remote() {
             true => format!("begun anew at {offset}: the records before are in remote storage"),
-            false => format!("begun anew at {offset}: the leader's log does not reach back here"),
+            false => format!("begun anew at {offset}: {reason}"),
         };
         self.note_incident(IncidentKind::Truncated, start, end, self.size_bytes(), &reason);
         writer.producers.clear();

@@ -2,6 +2,7 @@
 //! Retention never removes uncommitted records.
 //!
 //! - `truncate`: moves the end back; `anew`: empties the log; `set_aside`: keeps the committed records that these remove
+//! - `outdated`: keeps a log that is copied again, until the copy is complete
 //! - `rewind`: finds the producers and transactions at the new end
 //! - `log_start`: moves the starts forward; `earlier_producers`: keeps the producers of the segments that go
 //! - `retention`: removes old segments, and forgets producers that fell silent
@@ -29,6 +30,7 @@
 pub(crate) mod anew;
 pub(crate) mod earlier_producers;
 pub(crate) mod log_start;
+mod outdated;
 pub(crate) mod retention;
 pub(crate) mod rewind;
 mod set_aside;

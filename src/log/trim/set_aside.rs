@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::error::StorageError;
-use crate::partition_log::Log;
+use crate::partition_log::{Log, Trimming};
 use crate::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX, ReadMode, Segment, file_name};
 use crate::shared::warn_of_damaged;
 use ottla_storage::{Disk, OpenMode, offload};
@@ -24,18 +24,30 @@ impl Log {
 
     /// As [`Log::set_aside_from`], on the caller's thread.
     pub(crate) fn set_aside_from_blocking(&self, offset: Offset) -> Result<(), StorageError> {
-        let _trimming = self.trimming.lock();
-        self.check_open()?;
-        let disk = &*self.shared.disk;
+        let trimming = self.trimming.lock();
         // Epoch and end tell this log from any other, so a second try finds the files of the first.
         let epoch = self.latest_epoch().unwrap_or(LeaderEpoch::NONE);
-        let ending = format!("{epoch}-{}{DAMAGED_SUFFIX}", self.log_end_offset());
-        let segments = self.segments.load_full();
+        self.set_aside_as(&trimming, offset, &format!("{epoch}-{}", self.log_end_offset()))
+            .map(drop)
+    }
+
+    /// Returns the files, which have `label` in their names.
+    pub(super) fn set_aside_as(
+        &self,
+        _trimming: &Trimming,
+        offset: Offset,
+        label: &str,
+    ) -> Result<Vec<PathBuf>, StorageError> {
+        self.check_open()?;
+        let disk = &*self.shared.disk;
+        let (segments, mut files) = (self.segments.load_full(), Vec::new());
         for segment in segments.iter().filter(|it| it.next_offset() > offset && it.size_bytes() > 0)
         {
             ottla_types::reached!("log: committed records are set aside");
             let (position, base_offset) = first_batch_from(segment, offset);
-            let aside = self.path.join(format!("{}.{ending}", file_name(base_offset)));
+            let aside =
+                self.path.join(format!("{}.{label}{DAMAGED_SUFFIX}", file_name(base_offset)));
+            files.push(aside.clone());
             if disk.exists(&aside) {
                 continue;
             }
@@ -47,7 +59,7 @@ impl Log {
             }
             warn_of_damaged(&aside);
         }
-        self.sync_directory()
+        self.sync_directory().map(|()| files)
     }
 }
 

@@ -76,13 +76,26 @@ fn old_transactions(log: &Log, now: TimestampMs) -> Vec<Open> {
     old.collect()
 }
 
-/// Each batch, with the number of free offsets before it.
+/// Each batch, with the number of free offsets before it. Those of a placeholder are free too, and only a last one is listed.
 fn gaps(batches: &[Batch], mut end: Offset) -> impl Iterator<Item = (i64, &Batch)> {
-    batches.iter().map(move |batch| {
-        let gap = batch.header.base_offset.since(end);
+    let listed = batches
+        .iter()
+        .enumerate()
+        .filter(|(index, batch)| index + 1 == batches.len() || !is_placeholder(&batch.header));
+    listed.map(move |(_, batch)| {
+        let gap = gap_end(&batch.header).since(end);
         end = batch.header.next_offset();
         (gap, batch)
     })
+}
+
+fn gap_end(header: &BatchHeader) -> Offset {
+    if is_placeholder(header) { header.next_offset() } else { header.base_offset }
+}
+
+/// Ottla's compaction leaves one for the first batch of a leader epoch, which may have been a marker.
+fn is_placeholder(header: &BatchHeader) -> bool {
+    header.record_count == 0 && header.producer_id == ProducerId::NONE
 }
 
 /// Compaction keeps the header of a producer's last marker.
@@ -124,16 +137,25 @@ async fn has_batch_of(
 fn with_aborts(batches: &[Batch], end: Offset, mut vanished: Vec<Open>) -> Result<Bytes, String> {
     let mut records = Vec::new();
     for (gap, batch) in gaps(batches, end) {
-        let base_offset = batch.header.base_offset;
-        if gap > 0 {
+        let base_offset = gap_end(&batch.header);
+        if gap > 0 && !vanished.is_empty() {
             if usize::try_from(gap).is_ok_and(|gap| gap < vanished.len()) {
                 return Err(format!(
                     "the source has compacted transactions that are open here, and they cannot all \
                      be ended before offset {base_offset}; to mirror the topic anew, delete it here"
                 ));
             }
+            // The next fetch must not begin within a placeholder.
+            let back = if is_placeholder(&batch.header) {
+                i64::try_from(vanished.len()).unwrap_or(gap)
+            } else {
+                gap
+            };
             for (index, open) in (0..).zip(vanished.drain(..)) {
-                records.extend(abort_marker(open, base_offset.plus(index - gap))?);
+                records.extend(abort_marker(open, base_offset.plus(index - back))?);
+            }
+            if is_placeholder(&batch.header) {
+                break;
             }
         }
         match vanished.iter().position(|open| open.producer_id == batch.header.producer_id) {
@@ -151,4 +173,39 @@ fn abort_marker(open: Open, offset: Offset) -> Result<Vec<u8>, String> {
         assign(&mut bytes, offset, LeaderEpoch(0), None).map(|_| bytes)
     });
     built.map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use ottla_record::BatchBuilder;
+
+    #[test]
+    fn rule_mirrors_abort_marker_takes_the_place_of_a_placeholder() {
+        let mut placeholder = BatchBuilder::new(Offset(5));
+        placeholder.reach_to(Offset(6)).unwrap();
+        let mut next = BatchBuilder::new(Offset(7));
+        next.push(TimestampMs(1), None, None, &[]).unwrap();
+        let both = [placeholder.build().unwrap(), next.build().unwrap()].concat();
+        let both = whole_batches(&both.into()).unwrap();
+        let open = Open {
+            producer_id: ProducerId(2),
+            epoch: ProducerEpoch(0),
+            first_offset: Offset(4),
+            timestamp: TimestampMs(1),
+        };
+        for (batches, expected) in
+            [(&both[..], &[(5, true), (7, false)][..]), (&both[..1], &[(6, true)])]
+        {
+            assert!(may_lack_marker(batches, Offset(5), open.producer_id));
+            let restored =
+                whole_batches(&with_aborts(batches, Offset(5), vec![open]).unwrap()).unwrap();
+            let found: Vec<_> = restored
+                .iter()
+                .map(|it| (it.header.base_offset.0, it.header.is_control()))
+                .collect();
+            assert_eq!(found, expected);
+        }
+    }
 }

@@ -168,9 +168,11 @@ impl Cleaner {
         let Some(mut cleaning) = offload(&*self.offload, begin).await? else { return Ok(None) };
         loop {
             let rate = self.rate()?;
-            // A replica that misses a tombstone keeps the key. One that misses a marker never ends the transaction, or
-            // ends it with its producer's next marker (rule `tombstones`).
-            if !self.are_all_replicas_in_sync(cleaning.log().topic_partition()) {
+            // Whoever would miss a tombstone or a marker has to copy the whole log again (rule `tombstones`).
+            let name = cleaning.log().topic_partition();
+            if !self.are_all_replicas_in_sync(name)
+                || self.replicas.partition(name).is_ok_and(|it| it.is_source_of_repair())
+            {
                 cleaning.keep_tombstones();
             }
             let slice_bytes = slice_bytes(rate);

@@ -6,6 +6,7 @@ use crate::ApiKey;
 use crate::codec::{Records, Str};
 use crate::message;
 use crate::own::fingerprint::Fingerprint;
+use crate::own::removed_tombstones::Removed;
 
 message! {
     /// Reads record batches from partitions.
@@ -97,6 +98,8 @@ message! {
         diverging_epoch: EpochEndOffset [12.., tag 0; ignorable];
         current_leader: LeaderIdAndEpoch [12.., tag 1; ignorable];
         snapshot_id: SnapshotId [12.., tag 2; ignorable];
+        /// Ottla's own, for replicas (rule `tombstones`).
+        removed_tombstones: Removed [12.., tag 10_000; ignorable];
         aborted_transactions: Option<Vec<AbortedTransaction>> [4..; ignorable];
         preferred_read_replica: i32 [11..; ignorable] = -1;
         /// Record batches. Empty by default, not null: librdkafka rejects null.

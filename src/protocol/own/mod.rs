@@ -13,7 +13,7 @@
 //! - [`describe_sleepers`]: its records that wait for a time; [`alter_sleepers`]: wakes or cancels them
 //! - [`remote_log_metadata`]: a leader reads and changes the list of its partition's objects
 //! - [`describe_remote_logs`]: what of a log lies in remote storage; [`verify_remote_log`]: checks one object there
-//! - [`fingerprint`]: no API, but a field that followers add to Fetch
+//! - [`fingerprint`]: no API, but a field that followers add to Fetch; [`removed_tombstones`]: one in its response
 
 pub mod alter_mirrors;
 pub mod alter_schemas;
@@ -26,6 +26,7 @@ pub mod describe_sleepers;
 pub mod describe_timeline;
 pub mod fingerprint;
 pub mod remote_log_metadata;
+pub mod removed_tombstones;
 pub mod search_records;
 pub mod verify_logs;
 pub mod verify_mirror;

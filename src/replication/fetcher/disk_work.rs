@@ -11,7 +11,7 @@ use futures::stream::{FuturesUnordered, StreamExt};
 use super::Peers;
 use super::request::PartitionFetch;
 use crate::follower::Cut;
-use crate::partition::{FirstRecords, Followed, FollowedRecords, Partition};
+use crate::partition::{CopySource, FirstRecords, Followed, FollowedRecords, Partition};
 use ottla_storage::{offload, offload_bulk};
 use ottla_types::{Monotonic, NodeId, Offset, TopicPartition};
 
@@ -19,8 +19,8 @@ use ottla_types::{Monotonic, NodeId, Offset, TopicPartition};
 const CATCH_UP_APPENDS: usize = 2;
 /// No replica does while so many wait.
 const MAX_APPENDS: usize = 8;
-/// The pause after a sync has failed.
-const SYNC_PAUSE: Duration = Duration::from_secs(1);
+/// The pause after a sync has failed, or a copy could not begin.
+const FAILURE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Work that has ended.
 pub(super) enum Ended {
@@ -103,7 +103,7 @@ impl DiskWork {
         self.hold(partition.topic_partition().clone(), async move {
             if partition.sync().await.is_err() {
                 ottla_types::reached!("replication: a follower's sync fails");
-                tokio::time::sleep(SYNC_PAUSE).await;
+                tokio::time::sleep(FAILURE_PAUSE).await;
             }
         });
     }
@@ -140,6 +140,23 @@ impl DiskWork {
         let partition = Arc::clone(partition);
         self.hold(partition.topic_partition().clone(), async move {
             partition.begin_with(first).await;
+        });
+    }
+
+    /// See [`Partition::prepare_to_copy`].
+    pub(super) fn prepare_to_copy(
+        &mut self,
+        peers: &Arc<Peers>,
+        partition: &Arc<Partition>,
+        source: CopySource,
+    ) {
+        let (peers, partition) = (Arc::clone(peers), Arc::clone(partition));
+        self.hold(partition.topic_partition().clone(), async move {
+            let turn = peers.trims.acquire().await;
+            if !partition.prepare_to_copy(source).await {
+                drop(turn);
+                tokio::time::sleep(FAILURE_PAUSE).await;
+            }
         });
     }
 

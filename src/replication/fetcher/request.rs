@@ -11,7 +11,7 @@ use crate::epochs::{EpochEnd, is_defined};
 use crate::follower::{FetchParams, FollowerFetchResponse};
 use crate::options::ReplicaOptions;
 use crate::partition::{FollowedRecords, ListOffset, Partition};
-use ottla_log::EpochFingerprint;
+use ottla_log::{EpochFingerprint, RemovedTombstones};
 use ottla_protocol::codec::Str;
 use ottla_protocol::messages::fetch::{
     self, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic, PartitionData, ReplicaState,
@@ -211,6 +211,7 @@ pub(crate) fn followed_records(data: PartitionData) -> FollowedRecords {
             log_start: Offset(data.log_start_offset),
             diverging: is_defined(diverging).then_some(diverging),
         },
+        removed_tombstones: RemovedTombstones::from_field(&data.removed_tombstones),
         records: data.records.unwrap_or_default().held,
     }
 }

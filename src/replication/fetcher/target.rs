@@ -455,6 +455,9 @@ impl Fetching {
                 self.disk_work.move_start(&self.peers, partition, log_start, not_before);
             }
             Followed::BeginWith(first) => self.disk_work.begin_with(partition, first),
+            Followed::PrepareToCopy(source) => {
+                self.disk_work.prepare_to_copy(&self.peers, partition, source);
+            }
             Followed::Cut(cut) => self.disk_work.cut(&self.peers, partition, cut),
             Followed::Restore => self.disk_work.restore(&self.peers, self.target.leader, fetch),
             // An answer with records has no such error. The next one will tell.

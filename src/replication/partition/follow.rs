@@ -10,7 +10,9 @@ use parking_lot::Mutex;
 use super::{Partition, Role};
 use crate::follower::{Cut, FetchParams, FollowerFetchResponse, FollowerState, LogView, Step};
 use crate::throttle::Side;
-use ottla_log::{AppendError, EpochFingerprint, Log, RemoteStart, TruncateError};
+use ottla_log::{
+    AppendError, EpochFingerprint, Log, RemoteStart, RemovedTombstones, TruncateError,
+};
 use ottla_meters::Flow;
 use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
@@ -22,6 +24,15 @@ const LOOK_FOR_ROOM: Duration = Duration::from_millis(500);
 pub(crate) struct FollowedRecords {
     pub(crate) response: FollowerFetchResponse,
     pub(crate) records: Bytes,
+    pub(crate) removed_tombstones: RemovedTombstones,
+}
+
+/// A leader's log whose records cannot simply be appended here (rule `tombstones`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct CopySource {
+    leader_epoch: LeaderEpoch,
+    log_start: Offset,
+    removed: RemovedTombstones,
 }
 
 /// A leader's records whose first batch spans the start of an empty log.
@@ -46,6 +57,8 @@ pub(crate) enum Followed {
     Restore,
     /// Begin the empty log with [`Partition::begin_with`], off the async workers.
     BeginWith(FirstRecords),
+    /// Call [`Partition::prepare_to_copy`], off the async workers.
+    PrepareToCopy(CopySource),
     /// Move the log's start with [`Partition::follow_log_start`], off the async workers.
     AdvanceStart { appended: bool, log_start: Offset },
 }
@@ -173,6 +186,14 @@ impl Partition {
         match step {
             Step::Append { high_watermark, log_start } => {
                 self.is_doubtful.store(false, Ordering::Relaxed);
+                let (leader_epoch, removed) = (params.leader_epoch, followed.removed_tombstones);
+                if !followed.records.is_empty() && !self.log().may_copy(removed) {
+                    return Followed::PrepareToCopy(CopySource {
+                        leader_epoch,
+                        log_start,
+                        removed,
+                    });
+                }
                 self.append_followed(state, params, followed.records, high_watermark, log_start)
             }
             Step::Truncate(cut) => Followed::Cut(cut),
@@ -283,6 +304,24 @@ impl Partition {
         }
     }
 
+    /// Makes the log fit for the leader's records, which may empty it. Returns false if that has to be tried again later.
+    pub(crate) async fn prepare_to_copy(self: &Arc<Self>, source: CopySource) -> bool {
+        let CopySource { leader_epoch, log_start, removed } = source;
+        let _changing = self.changing.lock().await;
+        if self.with_follower(|state, _| state.leader_epoch()) != Some(leader_epoch) {
+            return true;
+        }
+        // It may be elected, so it keeps its records. It lags, so its leader will drop it from the ISR.
+        if self.is_in_sync() && self.log().log_end_offset() < removed.end {
+            return false;
+        }
+        let prepared = self.log().prepare_to_copy(removed, log_start).await;
+        if let Err(error) = &prepared {
+            tracing::error!(partition = %self.topic_partition, %error, "cannot begin to copy the leader's compacted log");
+        }
+        prepared.is_ok()
+    }
+
     /// Truncates the log, if that is still wanted. Among the remote records it needs the `state` at that offset.
     /// Without that, the follower asks its leader again after a pause.
     pub(crate) async fn cut(self: &Arc<Self>, cut: Cut, state: Option<RemoteStart>) {
@@ -340,6 +379,12 @@ impl Partition {
             (Cut::To(_), Some(state)) => {
                 let log_start = self.log().log_start_offset();
                 self.log().start_behind_remote(RemoteStart { log_start, ..state }).await
+            }
+            // Compaction has removed earlier values because of the records that go now. The leader may still have them.
+            (Cut::To(offset), None)
+                if offset < high_watermark && self.log().is_compacted_beyond(offset) =>
+            {
+                self.log().empty_to_copy_again().await
             }
             (Cut::To(offset), None) => self.log().truncate_to(offset).await,
             (Cut::FullyAndStartAt(offset), _) => {

@@ -47,11 +47,11 @@ use ottla_log::Log;
 use ottla_meters::{Flow, PartitionTraffic};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{
-    ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicId, TopicPartition,
+    ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, PartitionEpoch, TopicId, TopicPartition,
 };
 
 pub use describe::{FollowerDescription, PartitionDescription};
-pub(super) use follow::{FirstRecords, Followed, FollowedRecords};
+pub(super) use follow::{CopySource, FirstRecords, Followed, FollowedRecords};
 pub use leadership::Movements;
 use mirror::Intake;
 pub use mirror::{MirrorError, MirrorPosition, Sealing};
@@ -92,6 +92,8 @@ pub struct Partition {
     /// True until a leader has accepted the log, if it may be of metadata that was given up. Then a tail that
     /// diverges may have been committed, whatever high watermark was stored.
     is_doubtful: AtomicBool,
+    /// See [`Partition::is_source_of_repair`].
+    last_repair_read: Mutex<Option<Monotonic>>,
     role: RwLock<Standing>,
     /// Held while the log is cut or the role changes. A replica that becomes leader waits for a cut
     /// under way, and is not cut afterwards.
@@ -177,6 +179,7 @@ impl Partition {
             topic_partition: log.topic_partition().clone(),
             topic_id: log.topic_id(),
             traffic: node.traffic.of(log.topic_partition()),
+            last_repair_read: Mutex::default(),
             is_doubtful: AtomicBool::new(
                 node.host.began_without_metadata() && follow::last_fingerprint(&log).is_some(),
             ),

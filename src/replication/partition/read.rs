@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::RwLockReadGuard;
@@ -13,11 +14,16 @@ use crate::epochs::{EPOCH_GIVEN_TWICE, EpochEnd, FetchPosition, check_leader_epo
 use crate::leader::{FollowerFetch, FollowerProgress, LeaderState};
 use crate::throttle::Side;
 use crate::waiters::Interest;
-use ottla_log::{AbortedTransaction, EpochFingerprint, FoundByTime, ReadError, ReadMode};
+use ottla_log::{
+    AbortedTransaction, EpochFingerprint, FoundByTime, ReadError, ReadMode, RemovedTombstones,
+};
 use ottla_types::{
     BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TimestampMs, TopicId,
     TopicPartition, Unread,
 };
+
+/// The longest pause between two reads of one repair. It verifies and syncs a segment meanwhile.
+const REPAIR_PAUSE: Duration = Duration::from_secs(20);
 
 /// A consumer's isolation level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -89,6 +95,8 @@ pub struct FetchedPartition {
     pub is_idle: bool,
     /// Set if there are no records because this offset is on its way from remote storage. The reader is woken for it.
     pub loading: Option<Offset>,
+    /// What the log of these records lacks, for a replica that copies them (rule `tombstones`).
+    pub removed_tombstones: RemovedTombstones,
 }
 
 impl FetchedPartition {
@@ -109,6 +117,7 @@ impl FetchedPartition {
             current_leader,
             is_idle: false,
             loading: None,
+            removed_tombstones: RemovedTombstones::default(),
         }
     }
 
@@ -144,6 +153,11 @@ pub(crate) enum Reader {
 }
 
 impl Reader {
+    /// Queues ask for every batch too, but send no rack.
+    fn is_repair(&self) -> bool {
+        matches!(self, Reader::Consumer { every_batch: true, rack: Some(_), .. })
+    }
+
     fn batches(&self) -> Batches {
         match self {
             Reader::Follower { .. } => Batches::Replicated,
@@ -260,6 +274,7 @@ impl Partition {
         self.check_role(wanted.current_leader_epoch, reader)?;
         let of_records = self.check_fingerprint(wanted, reader)?;
         let diverging = self.check_position(wanted)?.or(of_records);
+        let diverging = diverging.or_else(|| self.lost_start(wanted, reader));
         let nothing = Records::none(wanted.fetch_offset);
         if diverging.is_some() {
             let bounds = self.bounds(wanted, reader, false)?;
@@ -276,7 +291,11 @@ impl Partition {
         if self.holds_back(reader) {
             return Ok(Some(self.fetched(wanted, reader, &bounds, nothing, None)));
         }
+        if reader.is_repair() {
+            *self.last_repair_read.lock() = Some(self.node.clock.monotonic());
+        }
         let offsets = wanted.fetch_offset..bounds.limit;
+        let removed_tombstones = self.removed_tombstones_for(reader);
         let records = match Records::read(&self.log(), mode, offsets, reader.batches(), limits) {
             Ok(records) => records,
             Err(ReadError::WouldBlock) => return Ok(None),
@@ -292,7 +311,44 @@ impl Partition {
             // Another leader's records may have taken their place while the disk was waited for.
             self.check_role(wanted.current_leader_epoch, reader)?;
         }
-        Ok(Some(self.fetched(wanted, reader, &bounds, records, None)))
+        if self.log().is_half_repaired_at(wanted.fetch_offset) {
+            return Err(ErrorCode::KafkaStorageError);
+        }
+        if self.removed_tombstones_for(reader) != removed_tombstones {
+            // Compaction has replaced segments during the read.
+            return Ok(Some(self.fetched(wanted, reader, &bounds, nothing, None)));
+        }
+        let fetched = self.fetched(wanted, reader, &bounds, records, None);
+        Ok(Some(FetchedPartition { removed_tombstones, ..fetched }))
+    }
+
+    /// Nothing moves the start of a log that is only compacted. So a follower with a later one has lost its first segments and
+    /// its catalog. It has to begin anew: as a leader it would make the others delete those records (rule `deletion`).
+    fn lost_start(&self, wanted: &FetchPartition, reader: &Reader) -> Option<EpochEnd> {
+        let Reader::Follower { node, .. } = reader else { return None };
+        let log = (wanted.log_start_offset > Offset::ZERO).then(|| self.log())?;
+        let is_lost = log.log_start_offset() == Offset::ZERO
+            && log.config().cleanup_compact
+            && !log.config().cleanup_delete
+            && log.mirrored().is_none()
+            && self.with_leader(|leader, _| leader.may_be_elected(*node)) == Ok(false);
+        is_lost.then(|| EpochEnd {
+            epoch: wanted.last_fetched_epoch.max(LeaderEpoch(0)),
+            end_offset: Offset::ZERO,
+        })
+    }
+
+    /// True if another replica is being repaired from this one. That begins again whenever tombstones are removed here.
+    pub fn is_source_of_repair(&self) -> bool {
+        let last = *self.last_repair_read.lock();
+        last.is_some_and(|last| self.node.clock.monotonic().since(last) < REPAIR_PAUSE)
+    }
+
+    fn removed_tombstones_for(&self, reader: &Reader) -> RemovedTombstones {
+        match reader {
+            Reader::Consumer { .. } if !reader.is_repair() => RemovedTombstones::default(),
+            Reader::Consumer { .. } | Reader::Follower { .. } => self.log().removed_tombstones(),
+        }
     }
 
     /// Only a leader reads from remote storage, and only for consumers.
@@ -505,6 +561,7 @@ impl Partition {
             current_leader: None,
             is_idle: bounds.is_idle && knows_start && diverging_epoch.is_none(),
             loading: None,
+            removed_tombstones: RemovedTombstones::default(),
         }
     }
 

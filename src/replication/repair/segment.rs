@@ -1,13 +1,13 @@
 //! Mends one segment: verifies it, copies the sound parts, fills the rest from other replicas, and
 //! puts the new file in its place.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::outcome::MendOutcome;
 use super::source::Source;
 use super::{Repairer, Trusted, range};
 use crate::partition::{Isolation, Partition};
-use ottla_log::{MendError, MendStep, Mending, SegmentCheck};
+use ottla_log::{MendError, MendStep, Mending, RemovedTombstones, SegmentCheck};
 use ottla_record::batches;
 use ottla_storage::{OffloadError, offload};
 use ottla_types::{NodeId, Offset};
@@ -25,6 +25,27 @@ enum Failure {
     /// No replica had the missing batches, for these reasons.
     #[error("{}", nowhere(.0))]
     NoSource(Vec<String>),
+}
+
+/// The replicas that one repair asks.
+struct Sources {
+    nodes: Vec<NodeId>,
+    /// What the first response about a compacted log has said. Parts from before and after a removal do not fit together.
+    removed: OnceLock<RemovedTombstones>,
+}
+
+impl Sources {
+    fn new(nodes: Vec<NodeId>) -> Self {
+        Self { nodes, removed: OnceLock::new() }
+    }
+
+    fn check_unchanged(&self, removed: RemovedTombstones) -> Result<RemovedTombstones, MendError> {
+        if *self.removed.get_or_init(|| removed) != removed {
+            ottla_types::reached!("replication: a repair's source removes tombstones meanwhile");
+            return Err(MendError::NotYet("the other replica was compacted meanwhile"));
+        }
+        Ok(removed)
+    }
 }
 
 impl From<Failure> for MendOutcome {
@@ -73,7 +94,7 @@ impl Repairer {
         base: Offset,
     ) -> Result<u64, Failure> {
         if !check.is_compacted() {
-            let sources = self.sources(partition, Trusted::All);
+            let sources = Sources::new(self.sources(partition, Trusted::All));
             return self.replace(partition, check, &sources).await;
         }
         let sources = self.sources(partition, Trusted::InSync);
@@ -98,14 +119,16 @@ impl Repairer {
         damaged: Offset,
         source: NodeId,
     ) -> Result<u64, Failure> {
+        let log = partition.log();
+        offload(partition.log().offload(), move || log.seal_compacted_part_blocking()).await??;
         let sealed = partition.log().sealed_segments().into_iter().filter(|it| it.size_bytes() > 0);
         let mut bases: Vec<Offset> = sealed.map(|it| it.base_offset()).collect();
         bases.retain(|base| *base != damaged);
         bases.push(damaged);
-        let mut fetched_bytes = 0;
+        let (sources, mut fetched_bytes) = (Sources::new(vec![source]), 0);
         for base in bases {
             if let Some(check) = self.verify(partition, base).await? {
-                fetched_bytes += self.replace(partition, check, &[source]).await?;
+                fetched_bytes += self.replace(partition, check, &sources).await?;
             }
         }
         Ok(fetched_bytes)
@@ -131,7 +154,7 @@ impl Repairer {
         &self,
         partition: &Partition,
         check: SegmentCheck,
-        sources: &[NodeId],
+        sources: &Sources,
     ) -> Result<u64, Failure> {
         let mut mending =
             offload(partition.log().offload(), move || Mending::begin(&check)).await??;
@@ -159,11 +182,11 @@ impl Repairer {
         partition: &Partition,
         mut mending: Mending,
         (from, to): (Offset, Offset),
-        sources: &[NodeId],
+        sources: &Sources,
     ) -> Result<Mending, Failure> {
         let mut reasons = Vec::new();
         let mut missing = from;
-        for &node in sources {
+        for &node in &sources.nodes {
             let source = match Source::connect(&self.peers, node).await {
                 Ok(source) => source,
                 Err(error) => {
@@ -172,7 +195,7 @@ impl Repairer {
                 }
             };
             let (back, reached, failed) =
-                self.fill_from(&source, partition, mending, missing, to).await?;
+                self.fill_from(&source, partition, mending, (missing, to), sources).await?;
             (mending, missing) = (back, reached);
             match failed {
                 None => return Ok(mending),
@@ -194,14 +217,14 @@ impl Repairer {
         source: &Source,
         partition: &Partition,
         mut mending: Mending,
-        from: Offset,
-        to: Offset,
+        (from, to): (Offset, Offset),
+        sources: &Sources,
     ) -> Result<(Mending, Offset, Option<String>), Failure> {
         let leader_epoch = partition.current_leader().leader_epoch;
-        let mut missing = from;
+        let (mut missing, mut stable_there) = (from, to);
         while missing < to {
-            // Only such a fetch names the aborted transactions. We have forgotten none behind an open one.
-            let is_stable = missing < partition.log().last_stable_offset();
+            // Only such a fetch names the aborted transactions. Nobody has forgotten one behind an open one.
+            let is_stable = missing < partition.log().last_stable_offset().max(stable_there);
             let isolation = match is_stable && mending.copies_whole() {
                 true => Isolation::ReadCommitted,
                 false => Isolation::ReadUncommitted,
@@ -210,6 +233,16 @@ impl Repairer {
                 Ok(given) => given,
                 Err(error) => return Ok((mending, missing, Some(error.to_string()))),
             };
+            let assumed = std::mem::replace(&mut stable_there, given.last_stable_offset);
+            if mending.copies_whole()
+                && (stable_there..assumed).contains(&missing)
+                && given.records.is_empty()
+            {
+                continue;
+            }
+            if mending.copies_whole() && !given.records.is_empty() {
+                mending.note_removed(sources.check_unchanged(given.removed_tombstones)?);
+            }
             mending.note_aborted(given.aborted);
             let knows_all = given.high_watermark >= to;
             let (back, taken) = offload(partition.log().offload(), move || {

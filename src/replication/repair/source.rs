@@ -9,6 +9,7 @@ use bytes::Bytes;
 
 use crate::fetcher::Peers;
 use crate::partition::{Isolation, Partition};
+use ottla_log::RemovedTombstones;
 use ottla_net::client::{ClientError, ClientOptions, Connection};
 use ottla_protocol::Str;
 use ottla_protocol::messages::fetch::{self, FetchRequest, FetchTopic};
@@ -45,8 +46,10 @@ pub(super) struct CommittedBatches {
     pub(super) records: Bytes,
     /// Everything below this offset is committed there.
     pub(super) high_watermark: Offset,
+    pub(super) last_stable_offset: Offset,
     /// With [`Isolation::ReadCommitted`]: the aborted transactions among the batches, with their first offsets.
     pub(super) aborted: Vec<(ProducerId, Offset)>,
+    pub(super) removed_tombstones: RemovedTombstones,
 }
 
 /// A connection to another replica.
@@ -116,7 +119,9 @@ impl Source {
         let aborted = data.aborted_transactions.into_iter().flatten();
         Ok(CommittedBatches {
             records: data.records.unwrap_or_default().held,
+            removed_tombstones: RemovedTombstones::from_field(&data.removed_tombstones),
             high_watermark: Offset(data.high_watermark),
+            last_stable_offset: Offset(data.last_stable_offset),
             aborted: aborted
                 .map(|it| (ProducerId(it.producer_id), Offset(it.first_offset)))
                 .collect(),

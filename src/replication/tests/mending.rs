@@ -431,6 +431,7 @@ async fn damaged_compacted_log_is_copied_whole_from_another_replica() {
     assert_eq!(verify(&cluster, 2), 1);
     until_mended(&cluster, 2).await;
     assert_eq!(records(&cluster.log_on(2)), records(&leader));
+    assert_eq!([1, 2].map(|node| cluster.orders_on(node).is_source_of_repair()), [true, false]);
 }
 
 /// Keeps only the last batch of a sealed segment.

@@ -11,6 +11,7 @@
 //! - `slow_disk`: no commit waits for the disk work of others; `held_offload` holds that work up
 //! - `without_room`: full disks
 //! - `mending`: bit rot, found and mended
+//! - `tombstones`: replicas that come too late for them
 //! - `mirroring`: partitions that a source writes to, until they are promoted
 //! - `tiering`: logs whose older records are in remote storage
 //! - `directories`: several data directories: one fails, a replica moves
@@ -32,4 +33,5 @@ mod replicating;
 mod service;
 mod slow_disk;
 mod tiering;
+mod tombstones;
 mod without_room;

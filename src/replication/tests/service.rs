@@ -141,6 +141,7 @@ fn partition_data(wanted: &FetchPartition, fetched: FetchedPartition) -> Partiti
         last_stable_offset: fetched.last_stable_offset.0,
         log_start_offset: fetched.log_start_offset.0,
         diverging_epoch,
+        removed_tombstones: fetched.removed_tombstones.to_field(),
         records: Some(fetched.records.into()),
         ..PartitionData::default()
     }

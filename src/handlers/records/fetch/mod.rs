@@ -395,6 +395,7 @@ fn partition_data(partition: PartitionId, fetched: FetchedPartition) -> Partitio
     data.high_watermark = fetched.high_watermark.0;
     data.last_stable_offset = fetched.last_stable_offset.0;
     data.log_start_offset = fetched.log_start_offset.0;
+    data.removed_tombstones = fetched.removed_tombstones.to_field();
     data.records = Some(Records { held: fetched.records, unread: fetched.unread });
     if let Some(diverging) = fetched.diverging_epoch {
         data.diverging_epoch.epoch = diverging.epoch.0;

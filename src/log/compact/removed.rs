@@ -1,0 +1,185 @@
+//! Remembers that a log lacks tombstones or transaction markers (rule `tombstones`). Whoever has copied a record, and then
+//! misses its tombstone, brings a deleted key back. Whoever misses a marker can commit aborted records.
+//!
+//! A file in the log's folder has this, so that it outlives the catalog. It is written before anything is removed or copied.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::error::{StorageError, TruncateError};
+use crate::known::removed::RemovedTombstones;
+use crate::partition_log::{DirectoryShared, Log, Trimming};
+use crate::stored::format::{from_checked_bytes, to_checked_bytes};
+use ottla_protocol::own::removed_tombstones::Removed;
+use ottla_storage::offload;
+use ottla_types::Offset;
+
+pub(crate) const REMOVED_FILE: &str = "tombstones.removed";
+
+ottla_protocol::message! {
+    /// The content of the file.
+    pub message RemovedFile (flexible 0) {
+        removed: Removed [0..];
+        is_mixed: bool [0..];
+    }
+}
+
+impl RemovedTombstones {
+    /// Reads the file in `folder`. None if it is damaged.
+    pub(crate) fn read(
+        shared: &DirectoryShared,
+        folder: &Path,
+    ) -> Result<Option<Self>, StorageError> {
+        let path = folder.join(REMOVED_FILE);
+        let content = shared.disk.read(&path).map_err(StorageError::io("read", &path))?;
+        let file = from_checked_bytes::<RemovedFile>(&content);
+        if file.is_none() {
+            tracing::warn!(path = %path.display(), "the file is corrupt: any committed tombstone counts as removed");
+        }
+        Ok(file.map(|file| Self { is_mixed: file.is_mixed, ..Self::from_field(&file.removed) }))
+    }
+
+    /// For a log without a valid file, such as one that Kafka or 0.3.0 has compacted. The id is the same after each start.
+    pub(crate) fn assumed(shared: &DirectoryShared, end: Offset) -> Self {
+        Self { end, id: shared.id.0.as_u64_pair().1.cast_signed(), is_mixed: false }
+    }
+}
+
+impl Log {
+    /// If this is the same before and after a read, it describes the records that were read.
+    pub fn removed_tombstones(&self) -> RemovedTombstones {
+        *self.removed.lock()
+    }
+
+    /// True if a reader from `offset` on may find a record without its tombstone, until a repair is complete.
+    pub fn is_half_repaired_at(&self, offset: Offset) -> bool {
+        let removed = self.removed_tombstones();
+        removed.is_mixed && offset < removed.end && self.has_damage_outside(None)
+    }
+
+    /// True if records of a log that lacks `theirs` can be appended. Otherwise [`Log::prepare_to_copy`] comes first.
+    pub fn may_copy(&self, theirs: RemovedTombstones) -> bool {
+        let ours = self.removed_tombstones();
+        ours == theirs || ours.end.max(theirs.end) <= self.log_end_offset()
+    }
+
+    /// Makes [`Log::may_copy`] true, durably. If this log may need a tombstone that the other lacks, it begins anew at `start`.
+    pub async fn prepare_to_copy(
+        self: &Arc<Self>,
+        theirs: RemovedTombstones,
+        start: Offset,
+    ) -> Result<(), TruncateError> {
+        let log = Arc::clone(self);
+        let job = move || log.prepare_to_copy_blocking(theirs, start);
+        offload(&*self.shared.offload, job).await.map_err(StorageError::from)?
+    }
+
+    pub(crate) fn prepare_to_copy_blocking(
+        &self,
+        theirs: RemovedTombstones,
+        start: Offset,
+    ) -> Result<(), TruncateError> {
+        if theirs.end <= self.log_end_offset() {
+            return Ok(self.end_copy()?);
+        }
+        if self.size_bytes() > 0 || !self.open_transactions().is_empty() {
+            ottla_types::reached!("log: a follower that would miss tombstones begins anew");
+            tracing::warn!(
+                log = %self.topic_partition,
+                "this replica ends at offset {}, and its leader may have compacted tombstones away up to {}. So it copies the \
+                 whole log again, and then deletes what it has set aside",
+                self.log_end_offset(),
+                theirs.end
+            );
+            self.keep_outdated()?;
+            self.begin_anew_because(
+                start.max(self.log_start_offset()),
+                "the leader has compacted tombstones away",
+            )?;
+        }
+        Ok(self.set_removed(&self.trimming.lock(), theirs)?)
+    }
+
+    /// True if records below `offset` may have been removed because of later ones.
+    pub fn is_compacted_beyond(&self, offset: Offset) -> bool {
+        self.local_log_start_offset() < offset
+            && offset < self.compacted_to().max(self.removed_tombstones().end)
+    }
+
+    /// Sets the whole log aside and empties it, in the place of a truncation into its compacted part.
+    pub async fn empty_to_copy_again(self: &Arc<Self>) -> Result<(), TruncateError> {
+        let log = Arc::clone(self);
+        let job = move || {
+            log.keep_outdated()?;
+            log.begin_anew_because(
+                log.log_start_offset(),
+                "the leader lacks records that were compacted here",
+            )
+        };
+        offload(&*self.shared.offload, job).await.map_err(StorageError::from)?
+    }
+
+    /// Notes that no tombstone will be missing from the log's end on. Blocks if a copy was unfinished.
+    pub(crate) fn end_copy(&self) -> Result<(), StorageError> {
+        if self.removed_tombstones().end <= self.log_end_offset() {
+            return Ok(());
+        }
+        ottla_types::reached!("log: a copy of a compacted log goes on from another source");
+        let trimming = self.trimming.lock();
+        let ours = self.removed_tombstones();
+        self.set_removed(&trimming, RemovedTombstones { end: self.log_end_offset(), ..ours })
+    }
+
+    /// Stores that more is about to be removed below `end`. The caller publishes the result together with the segments.
+    pub(crate) fn store_removal(
+        &self,
+        trimming: &Trimming,
+        end: Offset,
+        is_mixed: bool,
+    ) -> Result<RemovedTombstones, StorageError> {
+        let id = self.shared.random.bits().cast_signed();
+        let removed =
+            RemovedTombstones { end: end.max(self.removed_tombstones().end), id, is_mixed };
+        self.store_removed(trimming, removed).map(|()| removed)
+    }
+
+    /// Writes the file if it is missing or corrupt. Otherwise a compacted log would pass for one of 0.3.0 at the next start.
+    pub(crate) fn create_removed_file(&self, trimming: &Trimming) -> Result<(), StorageError> {
+        match RemovedTombstones::read(&self.shared, &self.path) {
+            Ok(Some(_)) => Ok(()),
+            Ok(None) | Err(_) => self.store_removed(trimming, self.removed_tombstones()),
+        }
+    }
+
+    pub(crate) fn set_removed(
+        &self,
+        trimming: &Trimming,
+        removed: RemovedTombstones,
+    ) -> Result<(), StorageError> {
+        self.store_removed(trimming, removed)?;
+        *self.removed.lock() = removed;
+        Ok(())
+    }
+
+    fn store_removed(
+        &self,
+        _trimming: &Trimming,
+        removed: RemovedTombstones,
+    ) -> Result<(), StorageError> {
+        self.check_open()?;
+        let path = self.path.join(REMOVED_FILE);
+        let content = to_checked_bytes(&RemovedFile {
+            removed: removed.to_field(),
+            is_mixed: removed.is_mixed,
+        });
+        let write = || {
+            self.shared.disk.write_atomic(&path, &content).map_err(StorageError::io("write", &path))
+        };
+        let written = match write() {
+            // That frees the reserve. A new leader may need it.
+            Err(StorageError::DiskFull(_)) if self.shared.note_refusal() => write(),
+            written => written,
+        };
+        written.map_err(|error| self.poison_unless_full(error))
+    }
+}

@@ -1,0 +1,25 @@
+//! The tombstones and transaction markers that compaction has removed from a log (rule `tombstones`).
+
+use ottla_protocol::own::removed_tombstones::Removed;
+use ottla_types::Offset;
+
+/// What a log may lack. A copy inherits this from its source.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct RemovedTombstones {
+    /// They all lie below this offset, which was committed.
+    pub end: Offset,
+    /// Random, and drawn again whenever more are removed.
+    pub(crate) id: i64,
+    /// True while a repair has replaced only some segments by those of another replica. This is not sent.
+    pub(crate) is_mixed: bool,
+}
+
+impl RemovedTombstones {
+    pub fn from_field(field: &Removed) -> Self {
+        Self { end: Offset(field.end_offset), id: field.id, is_mixed: false }
+    }
+
+    pub fn to_field(self) -> Removed {
+        Removed { end_offset: self.end.0, id: self.id }
+    }
+}

@@ -1,0 +1,119 @@
+//! What a log remembers of removed tombstones and markers, and what a copy of it does (rule `tombstones`).
+
+use std::sync::Arc;
+
+use super::compacting::{LIMITS, append, compacted_log, content, pass, write};
+use super::world::*;
+use crate::compact::removed::REMOVED_FILE;
+use crate::{AppendOrigin, Log, LogDirectory, RemovedTombstones};
+use ottla_record::EndTransactionMarker;
+use ottla_storage::Disk;
+use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
+
+const THEIRS: RemovedTombstones = RemovedTombstones { end: Offset(10), id: 7, is_mixed: false };
+
+fn compact_after(hours: i64, world: &World, directory: &LogDirectory, log: &Arc<Log>) {
+    write(world, log, &[("other", Some("1"))]);
+    settle(directory, log);
+    pass(log, LIMITS, TimestampMs(START.0 + hours * 3_600_000), 1_000).unwrap();
+}
+
+fn files_set_aside(world: &World, log: &Log) -> usize {
+    world.disk.list(log.path()).unwrap().iter().filter(|it| it.name.ends_with(".damaged")).count()
+}
+
+fn removed_after_a_crash(world: &World) -> RemovedTombstones {
+    world.crash(1).open().log(&orders()).unwrap().removed_tombstones()
+}
+
+/// Appends five records of a leader, and makes them durable.
+fn follow(directory: &LogDirectory, log: &Log) {
+    log.append_as_follower(batch_at(log.log_end_offset(), EPOCH, 5), EPOCH).unwrap();
+    directory.checkpoint_blocking().unwrap();
+}
+
+#[test]
+fn rule_tombstones_log_remembers_expired_tombstones_and_markers() {
+    let world = World::new();
+    let (directory, log) = compacted_log(&world);
+    write(&world, &log, &[("a", None), ("b", None), ("b", Some("1"))]);
+    compact_after(0, &world, &directory, &log);
+    assert_eq!(log.removed_tombstones().end, Offset(0), "nobody needs a superseded tombstone");
+    compact_after(1, &world, &directory, &log);
+    assert_eq!(log.removed_tombstones().end, Offset(1));
+
+    let marker = EndTransactionMarker { committed: false, coordinator_epoch: LeaderEpoch(0) };
+    let marker = marker.batch(START, ProducerId(2), ProducerEpoch(0)).unwrap();
+    let at = append(&log, marker, AppendOrigin::Coordinator);
+    (2..4).for_each(|hours| compact_after(hours, &world, &directory, &log));
+    assert_eq!(log.removed_tombstones().end, at.plus(1));
+    assert_eq!(removed_after_a_crash(&world), log.removed_tombstones());
+}
+
+#[test]
+fn rule_tombstones_log_of_an_earlier_release_may_lack_any_in_its_compacted_part() {
+    for (has_file, end) in [(true, 0), (false, 1)] {
+        let world = World::new();
+        let (directory, log) = compacted_log(&world);
+        compact_after(0, &world, &directory, &log);
+        directory.close_blocking().unwrap();
+        if !has_file {
+            world.disk.remove_file(&log.path().join(REMOVED_FILE)).unwrap();
+            world.disk.sync_dir(log.path()).unwrap();
+        }
+        assert_eq!(removed_after_a_crash(&world).end, Offset(end));
+    }
+}
+
+#[test]
+fn rule_tombstones_old_records_stay_aside_until_the_new_copy_is_durable() {
+    let world = World::new();
+    let (directory, log) = compacted_log(&world);
+    write(&world, &log, &[("a", Some("1"))]);
+    // The second leader has removed others, so the copy begins once more.
+    for theirs in [THEIRS, RemovedTombstones { id: 8, ..THEIRS }] {
+        assert!(!log.may_copy(theirs));
+        log.prepare_to_copy_blocking(theirs, Offset::ZERO).unwrap();
+        assert_eq!(content(&log), [""; 0]);
+        follow(&directory, &log);
+        assert!(log.may_copy(theirs));
+        assert_eq!(files_set_aside(&world, &log), 1);
+    }
+    let world = world.kill();
+    let directory = world.open();
+    let log = directory.log(&orders()).unwrap();
+    follow(&directory, &log);
+    assert_eq!(files_set_aside(&world, &log), 0);
+    assert!(log.may_copy(THEIRS), "it is past all that they lack");
+    assert_eq!(removed_after_a_crash(&world), log.removed_tombstones());
+}
+
+#[test]
+fn rule_tombstones_unfinished_copy_that_leads_or_changes_its_source_lacks_none_beyond_its_end() {
+    for leads in [true, false] {
+        let world = World::new();
+        let (directory, log) = compacted_log(&world);
+        write(&world, &log, &[("a", Some("1"))]);
+        log.prepare_to_copy_blocking(THEIRS, Offset::ZERO).unwrap();
+        follow(&directory, &log);
+        let uncompacted = RemovedTombstones::default();
+        assert!(!log.may_copy(uncompacted));
+        match leads {
+            true => log.assign_epoch_blocking(EPOCH).unwrap(),
+            false => log.prepare_to_copy_blocking(uncompacted, Offset::ZERO).unwrap(),
+        }
+        assert_eq!((log.removed_tombstones().end, log.log_end_offset()), (Offset(5), Offset(5)));
+        assert!(log.may_copy(uncompacted) && !log.may_copy(THEIRS));
+    }
+}
+
+#[test]
+fn rule_tombstones_old_records_stay_aside_if_an_unclean_leader_gives_their_offsets_to_others() {
+    let world = World::new();
+    let (directory, log) = compacted_log(&world);
+    write(&world, &log, &[("a", Some("1"))]);
+    log.prepare_to_copy_blocking(THEIRS, Offset::ZERO).unwrap();
+    log.append_as_follower(batch_at(Offset::ZERO, LeaderEpoch(1), 20), LeaderEpoch(1)).unwrap();
+    directory.checkpoint_blocking().unwrap();
+    assert_eq!(files_set_aside(&world, &log), 1);
+}

@@ -1,0 +1,63 @@
+//! Keeps the segments of a log that is copied again (rule `tombstones`), until the new copy has taken their place. Its source
+//! may yet turn out to be corrupt, or be lost.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::error::StorageError;
+use crate::partition_log::{Log, OutdatedFile};
+use crate::segment::DAMAGED_SUFFIX;
+use ottla_types::{LeaderEpoch, Offset};
+
+const OUTDATED: &str = "outdated-";
+
+impl OutdatedFile {
+    /// Reads a name such as `00000000000000000000.log.outdated-3-1200.damaged`.
+    pub(crate) fn of(path: PathBuf) -> Option<Self> {
+        let name = path.file_name()?.to_str()?.strip_suffix(DAMAGED_SUFFIX)?;
+        let (epoch, end) = name.split_once(OUTDATED)?.1.rsplit_once('-')?;
+        Some(Self { epoch: LeaderEpoch(epoch.parse().ok()?), end: Offset(end.parse().ok()?), path })
+    }
+}
+
+impl Log {
+    /// Sets all segments aside, unless a longer copy of this epoch or a later one is there already. Blocks.
+    pub(crate) fn keep_outdated(&self) -> Result<(), StorageError> {
+        let end = self.log_end_offset();
+        let epoch = self.epoch_at(end.plus(-1)).unwrap_or(LeaderEpoch::NONE);
+        if self.writer.lock().outdated.iter().any(|it| it.end > end && it.epoch >= epoch) {
+            return Ok(());
+        }
+        // An offset below all segments keeps them without copying.
+        let files = self.set_aside_as(
+            &self.trimming.lock(),
+            Offset::UNKNOWN,
+            &format!("{OUTDATED}{epoch}-{end}"),
+        )?;
+        self.delete_outdated_below(end);
+        self.writer.lock().outdated.extend(files.into_iter().filter_map(OutdatedFile::of));
+        Ok(())
+    }
+
+    /// Deletes them once the new copy is on the device, beyond their end and beyond all removed tombstones. Blocks.
+    pub(crate) fn delete_outdated(&self) {
+        if self.removed_tombstones().end <= self.recovery_point() {
+            self.delete_outdated_below(self.recovery_point());
+        }
+    }
+
+    fn delete_outdated_below(&self, offset: Offset) {
+        let passed: Vec<_> =
+            self.writer.lock().outdated.extract_if(.., |it| it.end < offset).collect();
+        for OutdatedFile { epoch, end, path } in passed {
+            // After an unclean election other records have got their offsets. Then the file stays.
+            if self.epoch_at(end.plus(-1)) == Some(epoch) {
+                ottla_types::reached!("log: an outdated copy is deleted");
+                match self.shared.discard_file(&path, Duration::ZERO) {
+                    Err(error) if !error.is_not_found() => tracing::warn!(%error, "the file stays"),
+                    Ok(()) | Err(_) => {}
+                }
+            }
+        }
+    }
+}

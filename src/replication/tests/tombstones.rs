@@ -1,0 +1,145 @@
+//! Replicas of a compacted log that come too late for its tombstones (rule `tombstones`).
+
+use std::io::IoSlice;
+use std::path::Path;
+use std::time::Duration;
+
+use super::cluster::{Cluster, eventually, records, settings};
+use super::reading::{consumer, wanted};
+use ottla_log::{Cleaning, Mending, PassLimits, RemovedTombstones};
+use ottla_record::BatchBuilder;
+use ottla_storage::{Disk, OpenMode};
+use ottla_topic_config::TopicConfig;
+use ottla_types::clock::SystemClock;
+use ottla_types::{Clock, ErrorCode, Offset};
+
+/// Both replicas have the key `deleted`. Then node 2 is killed, and the leader gets the tombstone.
+async fn with_a_follower_that_is_away() -> Cluster {
+    let config = TopicConfig {
+        segment_bytes: 100,
+        cleanup_compact: true,
+        cleanup_delete: false,
+        delete_retention: Duration::ZERO,
+        ..settings(1)
+    };
+    let mut cluster = Cluster::start(2, config).await;
+    cluster.create("orders", &[1, 2]);
+    cluster.until_leading(1).await;
+    write(&cluster, "kept", Some(b"1"));
+    write(&cluster, "deleted", Some(b"1"));
+    cluster.until_same(&[1, 2]).await;
+    send_away(&mut cluster).await;
+    write(&cluster, "deleted", None);
+    cluster
+}
+
+async fn send_away(cluster: &mut Cluster) {
+    cluster.kill(2).await;
+    cluster.fence(2);
+    cluster.change(Some(1), &[1]);
+    cluster.publish();
+}
+
+fn write(cluster: &Cluster, key: &str, value: Option<&[u8]>) {
+    let mut builder = BatchBuilder::new(Offset::ZERO);
+    builder.push(SystemClock::new().wall(), Some(key.as_bytes()), value, &[]).unwrap();
+    cluster.orders_on(1).produce(builder.build().unwrap(), 1).unwrap();
+}
+
+/// The first pass removes the deleted record, and the second its tombstone.
+async fn compact(cluster: &Cluster) {
+    write(cluster, "other", Some(b"1"));
+    cluster.until_same(&[1]).await;
+    cluster.node(1).directory.checkpoint_blocking().unwrap();
+    let limits =
+        PassLimits { map_bytes: 1 << 16, load_factor: 0.9, read_bytes: 4 << 10, hash_key: [3, 4] };
+    let mut pass = Cleaning::begin(&cluster.log_on(1), limits, SystemClock::new().wall()).unwrap();
+    pass.step(u64::MAX).unwrap();
+}
+
+fn offsets_on(cluster: &Cluster, node: i32) -> Vec<i64> {
+    records(&cluster.log_on(node)).iter().map(|(_, record)| record.offset.0).collect()
+}
+
+#[tokio::test]
+async fn rule_tombstones_follower_that_would_miss_one_copies_the_log_again() {
+    let mut cluster = with_a_follower_that_is_away().await;
+    compact(&cluster).await;
+    compact(&cluster).await;
+    cluster.run(2).await;
+    eventually("node 2 to be in sync", || cluster.isr().len() == 2).await;
+    assert_eq!(offsets_on(&cluster, 2), [0, 3, 4]);
+    assert_eq!(cluster.log_on(2).removed_tombstones(), cluster.log_on(1).removed_tombstones());
+
+    cluster.node(2).directory.checkpoint_blocking().unwrap();
+    let files = cluster.machine(2).disk.list(Path::new("/data/orders-0")).unwrap();
+    assert!(!files.iter().any(|file| file.name.ends_with(".damaged")), "{files:?}");
+}
+
+#[tokio::test]
+async fn rule_tombstones_follower_keeps_its_log_while_the_leader_has_them_all() {
+    let mut cluster = with_a_follower_that_is_away().await;
+    compact(&cluster).await;
+    assert_eq!(offsets_on(&cluster, 1), [0, 2, 3]);
+    cluster.run(2).await;
+    eventually("node 2 to be in sync", || cluster.isr().len() == 2).await;
+    assert_eq!(offsets_on(&cluster, 2), [0, 1, 2, 3]);
+}
+
+#[tokio::test]
+async fn follower_gets_back_what_it_compacted_for_records_that_an_unclean_election_loses() {
+    let mut cluster = with_a_follower_that_is_away().await;
+    compact(&cluster).await;
+    cluster.change(Some(2), &[2]);
+    cluster.run(2).await;
+    cluster.publish();
+    eventually("node 1 to be in sync", || cluster.isr().len() == 2).await;
+    assert_eq!(offsets_on(&cluster, 1), [0, 1]);
+}
+
+#[tokio::test]
+async fn rule_deletion_follower_that_lost_the_start_of_a_compacted_log_copies_it_again() {
+    let mut cluster = with_a_follower_that_is_away().await;
+    cluster.run(2).await;
+    cluster.until_same(&[1, 2]).await;
+    eventually("node 2 to be in sync", || cluster.isr().len() == 2).await;
+    // A rebuilt catalog takes the first segment that is left for the start.
+    cluster.log_on(2).advance_log_start(Offset(1)).await.unwrap();
+    send_away(&mut cluster).await;
+    write(&cluster, "other", Some(b"1"));
+    cluster.until_same(&[1]).await;
+    cluster.run(2).await;
+    eventually("node 2 to be in sync again", || cluster.isr().len() == 2).await;
+    assert_eq!(offsets_on(&cluster, 2), [0, 1, 2, 3]);
+}
+
+#[tokio::test]
+async fn rule_tombstones_half_repaired_log_serves_nothing_below_them() {
+    let cluster = with_a_follower_that_is_away().await;
+    compact(&cluster).await;
+    compact(&cluster).await;
+    let log = cluster.log_on(1);
+    let file =
+        cluster.machine(1).disk.open(&log.path().join(format!("{:020}.log", 2)), OpenMode::Write);
+    file.unwrap().write_at(&[IoSlice::new(b"rot")], 30).unwrap();
+    let mut check = log.verify_segment(Offset(2)).unwrap();
+    while check.step(1_000) > 0 {}
+    assert_eq!(check.conclude().unwrap().len(), 1);
+    let error_at = async |offset| {
+        cluster.node(1).replicas.fetch(consumer(wanted(offset), Duration::ZERO)).await[0].error
+    };
+    // The other replica has compacted all of it away.
+    let replace = |base| {
+        let mut mending = Mending::begin(&log.verify_segment(Offset(base)).unwrap()).unwrap();
+        mending.note_removed(RemovedTombstones::default());
+        mending.finish().unwrap();
+    };
+    assert_eq!(error_at(0).await, ErrorCode::None, "no repair has begun");
+    replace(1);
+    assert_eq!(
+        [error_at(0).await, error_at(3).await],
+        [ErrorCode::KafkaStorageError, ErrorCode::None]
+    );
+    replace(2);
+    assert_eq!(error_at(0).await, ErrorCode::None);
+}
