@@ -17,6 +17,7 @@
 #                                               every fourth has unclean elections instead
 #   ./scripts/sim.sh --streams N [--from SEED]  N runs of a streams group whose instances come, go, die and freeze, beside the
 #                                               usual faults
+#   ./scripts/sim.sh --compaction N [--from SEED]  N runs on a compacted topic, whose replicas move, rot and go back in time
 #   ./scripts/sim.sh [--test NAME] --seed SEED  one seed again; its timeline goes to sim-SEED.txt
 #
 # With --twice each seed is played again, and has to give the same timeline.
@@ -28,7 +29,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-usage() { sed -n '2,27s/^# \{0,1\}//p' "$0" >&2; exit 2; }
+usage() { sed -n '2,28s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 
 number() {
   case "${2:-}" in
@@ -54,6 +55,7 @@ while [ $# -gt 0 ]; do
     --queues) number "$@"; export OTTLA_SIM_SEEDS=$2; test=queues_settle; shift 2 ;;
     --tiering) number "$@"; export OTTLA_SIM_SEEDS=$2; test=tiered_topics_keep; shift 2 ;;
     --streams) number "$@"; export OTTLA_SIM_SEEDS=$2; test=streams_tasks_have; shift 2 ;;
+    --compaction) number "$@"; export OTTLA_SIM_SEEDS=$2; test=compacted_topics_keep; shift 2 ;;
     --every-step) export OTTLA_SIM_EVERY_STEP=1; shift ;;
     --twice) export OTTLA_SIM_TWICE=1; shift ;;
     --from) number "$@"; export OTTLA_SIM_FROM=$2; shift 2 ;;

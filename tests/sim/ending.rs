@@ -14,6 +14,7 @@ use crate::checker::history::{self, FinalRead, Value};
 use crate::queues::plan::DEAD_LETTERS;
 use crate::workload::consumer;
 use crate::workload::recorder::Recorder;
+use crate::workload::table::{self, TABLE, Table};
 use crate::world::machine::Machine;
 
 /// The machines, and the metadata that all of them have in the end.
@@ -38,10 +39,23 @@ pub fn healed(machines: &[Arc<Machine>]) -> Result<Vec<Copies>, String> {
     let known = Known::look(machines)?;
     known.partitions().try_for_each(|place| known.is_whole(&place))?;
     let is_written = |place: &TopicPartition| {
-        !place.topic.starts_with('_') && place.topic.as_str() != DEAD_LETTERS
+        !place.topic.starts_with('_') && ![DEAD_LETTERS, TABLE].contains(&place.topic.as_str())
     };
     let written = known.partitions().filter(is_written);
     written.map(|place| known.read(place)).collect()
+}
+
+/// Reads the replicas of the compacted topic, if there is one.
+pub fn tables(machines: &[Arc<Machine>]) -> Result<Vec<(String, Table)>, String> {
+    let (known, mut tables) = (Known::look(machines)?, Vec::new());
+    for place in known.partitions().filter(|place| place.topic.as_str() == TABLE) {
+        for (name, replica) in known.replicas(&place)? {
+            let table =
+                table::read(&replica.log()).map_err(|error| format!("{name}: {place}: {error}"))?;
+            tables.push((name, table));
+        }
+    }
+    Ok(tables)
 }
 
 /// Returns the contents of the logs, which have to be the same on all replicas.

@@ -144,3 +144,8 @@ fn streams_tasks_have_one_owner() {
 fn tiered_topics_keep_their_records() {
     seeds::run_all(Options::tiering, 2);
 }
+
+#[test]
+fn compacted_topics_keep_the_last_values() {
+    seeds::run_all(Options::compaction, 2);
+}

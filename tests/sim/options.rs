@@ -12,8 +12,8 @@ use crate::queues::plan::QueuePlan;
 use crate::streams::plan::StreamsPlan;
 use crate::tiering::plan::{Retention, TieringPlan};
 use crate::workload::plan::{Plan, Sending};
-use crate::workload::rules;
 use crate::workload::transactional::Generation;
+use crate::workload::{rules, table};
 
 /// The time for which clients work in a steady run.
 const STEADY: Duration = Duration::from_secs(30);
@@ -382,6 +382,21 @@ impl Options {
         }
     }
 
+    /// Returns a run with a compacted topic, whose replicas move, rot and go back in time.
+    pub fn compaction(seed: u64) -> Options {
+        let drawn = Options::drawn(seed);
+        let Plan { moves, reassigns, .. } = Plan::of(seed);
+        Options {
+            nodes: drawn.nodes.min(4),
+            plan: Plan { readers: 0, compacts: true, moves, reassigns, ..Plan::quiet() },
+            working: Duration::from_secs(16),
+            steady: false,
+            hasty: drawn.hasty,
+            weights: Weights::of_old_records(),
+            ..Options::steady(seed)
+        }
+    }
+
     /// Returns the properties that all nodes have in addition.
     pub fn properties(&self) -> String {
         // Set on the brokers, so that internal topics have it, too.
@@ -395,7 +410,7 @@ impl Options {
             false => "",
         };
         // A follower that has to catch up then gets one part after the other.
-        let slowly = match self.scripted {
+        let slowly = match self.scripted || (self.plan.compacts && self.plan.producers.is_empty()) {
             true => "replica.fetch.max.bytes=300\nreplica.fetch.response.max.bytes=600\n",
             false => "",
         };
@@ -405,6 +420,9 @@ impl Options {
         let tiering = self.plan.tiering.as_ref().map(TieringPlan::properties).unwrap_or_default();
         let streams = self.streams.as_ref().map(StreamsPlan::properties).unwrap_or_default();
         let leaks = if self.looks_for_leaks { leaks::PROPERTIES } else { "" };
-        format!("{flush}{rolls}{hasty}{slowly}{rules}{balance}{queue}{tiering}{streams}{leaks}")
+        let table = if self.plan.compacts { table::PROPERTIES } else { "" };
+        format!(
+            "{table}{flush}{rolls}{hasty}{slowly}{rules}{balance}{queue}{tiering}{streams}{leaks}"
+        )
     }
 }

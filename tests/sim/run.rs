@@ -192,6 +192,7 @@ impl Run<'_> {
             responses: Arc::default(),
             schemas: Arc::default(),
             producer_ids: Arc::default(),
+            table: Arc::default(),
         };
         let mirroring = options.mirror.map(|plan| Mirroring::start(plan, &mut sim, &around));
         if mirroring.is_none() {
@@ -261,7 +262,7 @@ impl Run<'_> {
         self.application.iter().for_each(Application::begin_ending);
         let patience = self.around.trace.now() + HEALING;
         let mut gives_up_at = Some(self.around.trace.now() + HEALING / 3);
-        let copies = loop {
+        let (copies, tables) = loop {
             if gives_up_at.take_if(|at| self.around.trace.now() > *at).is_some() {
                 self.give_up_replaced_disks();
             }
@@ -271,13 +272,10 @@ impl Run<'_> {
             let is_tiered = self.tiers.as_ref().map_or(Ok(()), Tiers::is_complete);
             let is_checked = self.application.as_ref().map_or(Ok(()), Application::is_complete);
             // Reading the logs finds rotten records, which are mended then.
-            match has_moved
-                .and(is_worked_off)
-                .and(is_tiered)
-                .and(is_checked)
-                .and_then(|()| ending::healed(&self.machines))
-            {
-                Ok(copies) => break copies,
+            match has_moved.and(is_worked_off).and(is_tiered).and(is_checked).and_then(|()| {
+                Ok((ending::healed(&self.machines)?, ending::tables(&self.machines)?))
+            }) {
+                Ok(contents) => break contents,
                 Err(unhealed) if self.around.trace.now() > patience => {
                     return Err(format!("{HEALING:?} after the last fault: {unhealed}"));
                 }
@@ -287,6 +285,7 @@ impl Run<'_> {
         if let Some(trips) = &self.round_trips {
             trips.check_files().map_err(|complaint| complaint.to_string())?;
         }
+        self.around.table.check(&tables)?;
         let reads = ending::same_on_all(copies, &self.around.recorder)?;
         let mut history = self.around.recorder.history(reads);
         if let Some(mirroring) = &self.mirroring {

@@ -15,7 +15,7 @@ use crate::tiering::plan::{Retention, TieringPlan};
 use crate::workload::plan::Plan;
 
 /// Runs that are about one thing. Their checks need a cluster in which little else happens.
-const SINGLE: [fn(u64) -> Options; 8] = [
+const SINGLE: [fn(u64) -> Options; 9] = [
     Options::of,
     Options::of,
     Options::scenarios,
@@ -24,6 +24,7 @@ const SINGLE: [fn(u64) -> Options; 8] = [
     Options::queues,
     Options::streams,
     Options::tiering,
+    Options::compaction,
 ];
 
 /// Returns the run of that seed. Every other one is a mixture.
@@ -33,6 +34,10 @@ pub fn options(seed: u64) -> Options {
         0 => pick(random, &SINGLE)(seed),
         _ => mixture(seed, random),
     };
+    // Under most other faults the ISR is too seldom whole for tombstones to go.
+    if options.plan.compacts && options.plan.producers.is_empty() && random.below(2) == 0 {
+        return options;
+    }
     Options { weights: Weights::drawn(random), ..options }
 }
 
@@ -61,6 +66,7 @@ fn mixture(seed: u64, random: &dyn Random) -> Options {
         leisure: if has_features { pick(random, &[12, 25]) } else { pick(random, &[2, 10]) },
         extras: queue.map(|queue| queue.extras).unwrap_or_default(),
         tiering,
+        compacts: one_of(4),
         ..usual
     };
     Options {

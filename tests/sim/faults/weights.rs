@@ -67,6 +67,18 @@ impl Weights {
         Weights(vec![(Family::Cut, 1), (Family::CutControllers, 1), (Family::Pause, 1)])
     }
 
+    /// Faults that take old records from a replica, among others that let the ISR be whole at times.
+    pub fn of_old_records() -> Weights {
+        let losses = [
+            Family::OldDisks,
+            Family::LostFiles,
+            Family::Rot,
+            Family::KillWithin,
+            Family::PowerWithin,
+        ];
+        Weights(losses.map(|family| (family, 1)).into_iter().chain([(Family::Reset, 14)]).collect())
+    }
+
     /// Leaves out most families or few. A run with few reaches states that the others would prevent.
     pub fn drawn(random: &dyn Random) -> Weights {
         let tenths = 1 + random.below(9);

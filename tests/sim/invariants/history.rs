@@ -71,6 +71,8 @@ pub struct History {
     reign_seen: (u64, Offset),
     /// The end of what any replica has compacted. A replica with a new disk copies that as it is now.
     compacted_to: Offset,
+    /// Some replica lacks tombstones up to here.
+    removed_end: Offset,
 }
 
 /// The number of steps that an answer may be on its way.
@@ -155,6 +157,7 @@ impl History {
             mirrored_end: None,
             reign_seen: (0, Offset::ZERO),
             compacted_to: Offset::ZERO,
+            removed_end: Offset::ZERO,
         }
     }
 
@@ -196,8 +199,10 @@ impl History {
         if self.mirrored_end.is_none() && log.compacted_to() > log.local_log_start_offset() {
             self.compacted_to = self.compacted_to.max(log.compacted_to());
         }
+        self.removed_end = self.removed_end.max(log.removed_tombstones().end);
         let process = Arc::downgrade(moment.server);
-        self.writers.begins_at(ends.start, !log.damage().is_empty());
+        self.writers
+            .begins_at(ends.start, !log.damage().is_empty() || self.compacted_to > Offset::ZERO);
         let (mut compared, mut found, mut is_cut) = (Offset::ZERO, ends.end, true);
         if let Some(known) = self.replicas.get_mut(&node)
             && known.process.ptr_eq(&process)
@@ -208,7 +213,9 @@ impl History {
             if (known.ends, known.led_epoch) == (ends, led_epoch) {
                 return Ok(None);
             }
-            if ends.high_watermark < known.ends.high_watermark {
+            // Rule `tombstones`. That it was not in sync is checked with the members.
+            let is_emptied = log.size_bytes() == 0 && known.ends.end < self.removed_end;
+            if ends.high_watermark < known.ends.high_watermark && !is_emptied {
                 let before = known.ends.high_watermark;
                 return Err(format!(
                     "fell back to high watermark {} from {before}",

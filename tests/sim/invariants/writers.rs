@@ -43,10 +43,10 @@ pub struct Writers {
 }
 
 impl Writers {
-    /// Notes where a replica begins. It may have learned nothing from a rotten batch.
-    pub fn begins_at(&mut self, start: Offset, is_damaged: bool) {
+    /// Notes where a replica begins. It may have learned nothing from a rotten batch, or a compacted one.
+    pub fn begins_at(&mut self, start: Offset, lacks_batches: bool) {
         self.forgotten = self.forgotten.max(start);
-        self.is_forgetful |= is_damaged;
+        self.is_forgetful |= lacks_batches;
     }
 
     /// Checks the next batch. `follows` is true if all before it were seen.

@@ -30,8 +30,7 @@ pub struct StreamsPlan {
     pub standbys: usize,
     pub warmups: usize,
     pub assignment_interval_ms: u64,
-    /// True if the group's log is compacted while the faults go on. Its tombstones stay then: a follower that
-    /// is away would miss them.
+    /// True if the group's log is compacted while the faults go on. Its tombstones stay then.
     pub compacts_early: bool,
 }
 

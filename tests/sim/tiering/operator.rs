@@ -43,7 +43,8 @@ pub async fn run(around: Surroundings, scene: Arc<Mutex<Scene>>) -> turmoil::Res
             }
             replicas.extend(added);
             added_at = around.trace.now();
-            reassigner::reassign(&around, NAME, &mut client, partition, Some(replicas)).await;
+            reassigner::reassign(&around, NAME, &mut client, (TOPIC, partition), Some(replicas))
+                .await;
         }
         tokio::time::sleep(PAUSE).await;
     }

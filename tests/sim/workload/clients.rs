@@ -9,8 +9,8 @@ use futures::stream::FuturesUnordered;
 use super::plan::Sending;
 use super::{
     Surroundings, admin, bookkeeper, consumer, disorder, feature_levels, idempotent, leader_moves,
-    member, producer, producer_ids, reassigner, rules, schemas, topic_churn, transactional, upkeep,
-    voters,
+    member, producer, producer_ids, reassigner, rules, schemas, table, topic_churn, transactional,
+    upkeep, voters,
 };
 
 /// The clients' machines.
@@ -46,6 +46,9 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
     }
     for number in (0..around.plan.schemas).filter(|number| is_here(*number)) {
         all.push(Box::pin(schemas::run(around.clone(), number, until)));
+    }
+    if around.plan.compacts && is_here(1) {
+        all.push(Box::pin(table::run(around.clone(), until)));
     }
     if around.plan.disorders && is_here(1) {
         all.push(Box::pin(disorder::run(around.clone(), until)));

@@ -9,7 +9,7 @@
 //! - [`schemas`]: register schemas; [`rules`]: makes and removes access rules
 //! - [`leader_moves`]: moves leaders; [`reassigner`]: moves replicas; [`lost_disk`]: gives a disk up
 //! - [`feature_levels`]: raises features, and lowers them; [`voters`]: changes the quorum
-//! - [`producer_ids`]: asks for producer ids
+//! - [`producer_ids`]: asks for producer ids; [`table`]: writes and deletes the keys of a compacted topic
 //! - [`produce`]: the records of producers, their requests and the answers; [`extras`]: their keys and delays
 
 pub mod admin;
@@ -31,6 +31,7 @@ pub mod reassigner;
 pub mod recorder;
 pub mod rules;
 pub mod schemas;
+pub mod table;
 pub mod topic_churn;
 pub mod transactional;
 pub mod upkeep;
@@ -73,6 +74,7 @@ pub struct Surroundings {
     /// The ids of schemas.
     pub schemas: Arc<schemas::Given>,
     pub producer_ids: Arc<producer_ids::ProducerIds>,
+    pub table: Arc<table::Expected>,
 }
 
 impl Surroundings {

@@ -35,6 +35,8 @@ pub struct Plan {
     pub disorders: bool,
     /// True if a client commits offsets, fetches them, and deletes their group.
     pub keeps_offsets: bool,
+    /// True if clients write to a compacted topic too.
+    pub compacts: bool,
     /// The number of clients that create topics, use them and delete them.
     pub founders: u32,
     /// True if a client changes the topic's configuration and deletes its oldest records.
@@ -105,6 +107,7 @@ impl Plan {
             rules: mix(seed ^ 0xac1) % 4 == 1,
             votes: mix(seed ^ 0x70fe).is_multiple_of(4),
             visits_kafka: false,
+            compacts: false,
             leisure: 1,
             extras: Extras::default(),
             tiering: None,
@@ -138,6 +141,7 @@ impl Plan {
             rules: false,
             votes: false,
             visits_kafka: false,
+            compacts: false,
             leisure: 1,
             extras: Extras::default(),
             tiering: None,

@@ -8,6 +8,7 @@ use ottla_protocol::messages::alter_partition_reassignments::{
 };
 use ottla_types::{ErrorCode, Random};
 
+use super::table::TABLE;
 use super::{Surroundings, TOPIC};
 use crate::client::Client;
 
@@ -23,7 +24,9 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
             .await;
         let partition_index = around.some_partition(&*random);
         let replicas = (random.below(6) > 0).then(|| some_nodes(around.nodes, &*random));
-        reassign(&around, name, &mut client, partition_index, replicas).await;
+        let is_table = around.plan.compacts && random.below(2) == 0;
+        let partition = if is_table { (TABLE, 0) } else { (TOPIC, partition_index) };
+        reassign(&around, name, &mut client, partition, replicas).await;
     }
     Ok(())
 }
@@ -33,15 +36,15 @@ pub async fn reassign(
     around: &Surroundings,
     name: &str,
     client: &mut Client,
-    partition_index: i32,
+    (topic, partition_index): (&str, i32),
     replicas: Option<Vec<i32>>,
 ) {
-    let description = format!("{TOPIC}-{partition_index} gets {replicas:?}");
+    let description = format!("{topic}-{partition_index} gets {replicas:?}");
     let request = AlterPartitionReassignmentsRequest {
         timeout_ms: 500,
         allow_replication_factor_change: true,
         topics: vec![ReassignableTopic {
-            name: TOPIC.into(),
+            name: topic.into(),
             partitions: vec![ReassignablePartition { partition_index, replicas }],
         }],
     };

@@ -2,7 +2,7 @@
 //! one of its rules. The source itself does not mention them.
 //!
 //! - [`following`], [`leading`]: replication
-//! - [`logs`]: logs, and their state on the disk
+//! - [`logs`]: logs, and their state on the disk; [`compacting`]: compacted ones
 //! - [`deciding`]: the controller and its quorum
 //! - [`serving`]: answers to clients; producers, groups and topics
 //! - [`transactions`]: transactions, and those who read them
@@ -16,6 +16,7 @@
 //! `scripts/planted.sh` makes the copy, and reports how many seeds it takes to find each bug.
 
 mod access;
+mod compacting;
 mod deciding;
 mod following;
 mod leading;
@@ -93,6 +94,8 @@ impl Bug {
             "queues_settle"
         } else if is_among(tiering::BUGS) {
             "tiered_topics_keep"
+        } else if is_among(compacting::BUGS) {
+            "compacted_topics_keep"
         } else if is_among(streams::BUGS) {
             "streams_tasks_have"
         } else {
@@ -106,6 +109,7 @@ fn all() -> impl Iterator<Item = &'static Bug> {
         following::BUGS,
         leading::BUGS,
         logs::BUGS,
+        compacting::BUGS,
         deciding::BUGS,
         serving::BUGS,
         transactions::BUGS,
