@@ -134,11 +134,11 @@ impl Machine for GroupMachine {
                 }
             }
             GroupRecord::TransactionEnded(end) => {
-                for (group, partition, value) in self.pending.end(end.producer.id) {
-                    if end.marker.committed {
-                        offsets::ensure_group(&mut self.groups, &group);
-                        self.offsets.apply(&group, &partition, Some(&value));
-                    }
+                for (group, partition, value) in
+                    self.pending.end(end.producer.id, end.marker.committed)
+                {
+                    offsets::ensure_group(&mut self.groups, &group);
+                    self.offsets.apply(&group, &partition, Some(&value));
                 }
             }
             GroupRecord::Foreign { group, exists } => self.foreign.apply(group, *exists),

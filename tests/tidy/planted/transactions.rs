@@ -125,14 +125,14 @@ pub const BUGS: &[Bug] = &[
         breaks: "a group's offset is committed although the transaction that it is part of is aborted",
         edits: &[(
             "src/coordinator/group/machine.rs",
-            "                    if end.marker.committed {",
-            "                    if PLANTED || end.marker.committed {",
+            "end.producer.id, end.marker.committed)",
+            "end.producer.id, PLANTED || end.marker.committed)",
         )],
     },
     Bug {
         name: "drops-offsets-with-their-transaction",
         breaks: "a transaction is committed without the offsets in it",
-        edits: &[("src/coordinator/group/offsets/pending.rs", "        ended.into_iter().filter_map(", "        ended.into_iter().filter(|_| !PLANTED).filter_map(")],
+        edits: &[("src/coordinator/group/offsets/pending.rs", "move |_| is_committed", "move |_| is_committed && !PLANTED")],
     },
     Bug {
         name: "tells-offsets-that-may-still-change",

@@ -45,7 +45,9 @@ fn forget(
     let name = TopicName::new(&topic.name);
     let partitions = topic.partitions.iter().map(|partition| {
         let key = TopicPartition::new(name.clone(), partition.partition_index);
-        if !subscribed && draft.machine.offsets.get(id, &key).is_some() {
+        let exists = draft.machine.offsets.get(id, &key).is_some()
+            || draft.machine.pending.contains(id, &key);
+        if !subscribed && exists {
             draft.record(tombstone(id, &key));
         }
         OffsetDeleteResponsePartition {

@@ -1,7 +1,7 @@
 //! The offsets that open transactions have committed. They count once the transaction is committed,
-//! unless the group has committed others in the meantime.
+//! unless a later record has been committed in the meantime: compaction keeps that one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::group::ids::GroupId;
 use crate::group::stored::OffsetCommitValue;
@@ -12,8 +12,8 @@ use ottla_types::{ProducerId, TopicPartition};
 pub(in crate::group) struct PendingOffsets {
     /// By producer. There is no value if the group has committed another offset since.
     producers: BTreeMap<ProducerId, BTreeMap<OffsetKey, Option<OffsetCommitValue>>>,
-    /// The same, by group and partition.
-    keys: BTreeSet<(OffsetKey, ProducerId)>,
+    /// The same, by group and partition, in the order of their last records.
+    keys: BTreeMap<OffsetKey, Vec<ProducerId>>,
 }
 
 type OffsetKey = (GroupId, TopicPartition);
@@ -27,7 +27,9 @@ impl PendingOffsets {
         value: &Option<OffsetCommitValue>,
     ) {
         let key = (group.clone(), partition.clone());
-        self.keys.insert((key.clone(), producer));
+        let order = self.keys.entry(key.clone()).or_default();
+        order.retain(|known| *known != producer);
+        order.push(producer);
         // The value may be a slice of a request.
         let value = value.clone().map(|value| {
             let metadata = value.metadata.as_str().to_owned().into();
@@ -41,10 +43,12 @@ impl PendingOffsets {
         if self.keys.is_empty() {
             return;
         }
-        let key = (group.clone(), partition.clone());
-        let first = (key.clone(), ProducerId(i64::MIN));
-        let same = self.keys.range(first..).take_while(|(known, _)| *known == key);
-        for (_, producer) in same {
+        self.supersede(&(group.clone(), partition.clone()), None);
+    }
+
+    /// Voids the offsets that were written before that of `by`, or all.
+    fn supersede(&mut self, key: &OffsetKey, by: Option<ProducerId>) {
+        for producer in self.keys.get(key).into_iter().flatten().take_while(|it| Some(**it) != by) {
             if let Some(offsets) = self.producers.get_mut(producer) {
                 ottla_types::reached!("groups: a commit replaces a transaction's pending offset");
                 offsets.insert(key.clone(), None);
@@ -56,18 +60,27 @@ impl PendingOffsets {
     pub fn end(
         &mut self,
         producer: ProducerId,
+        is_committed: bool,
     ) -> impl Iterator<Item = (GroupId, TopicPartition, OffsetCommitValue)> + use<> {
         let ended = self.producers.remove(&producer).unwrap_or_default();
         for key in ended.keys() {
-            self.keys.remove(&(key.clone(), producer));
+            if is_committed {
+                self.supersede(key, Some(producer));
+            }
+            let Some(order) = self.keys.get_mut(key) else { continue };
+            order.retain(|known| *known != producer);
+            if order.is_empty() {
+                self.keys.remove(key);
+            }
         }
-        ended.into_iter().filter_map(|((group, partition), value)| Some((group, partition, value?)))
+        let committed = ended.into_iter().filter(move |_| is_committed);
+        committed.filter_map(|((group, partition), value)| Some((group, partition, value?)))
     }
 
     /// The partitions for which `group` has offsets in open transactions.
     pub fn of<'a>(&'a self, group: &'a str) -> impl Iterator<Item = &'a TopicPartition> {
         let first = (GroupId::from(group), TopicPartition::new("", i32::MIN));
-        let all = self.keys.range((first, ProducerId(i64::MIN))..);
+        let all = self.keys.range(first..);
         let own = all.take_while(move |((known, _), _)| **known == *group);
         own.map(|((_, partition), _)| partition)
     }
@@ -75,5 +88,35 @@ impl PendingOffsets {
     /// True if an open transaction has committed an offset there.
     pub fn contains(&self, group: &str, partition: &TopicPartition) -> bool {
         !self.keys.is_empty() && self.of(group).any(|known| known == partition)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn last_committed_record_wins_whichever_transaction_ends_last() {
+        // Producer 2 writes first. The markers in their order, and the offsets that they commit.
+        for (markers, expected) in [
+            ([(2, true), (1, true)], &[100, 200][..]),
+            ([(1, true), (2, true)], &[200]),
+            ([(1, false), (2, true)], &[100]),
+        ] {
+            let mut pending = PendingOffsets::default();
+            for (producer, offset) in [(2, 100), (1, 200)] {
+                let value = Some(OffsetCommitValue { offset, ..Default::default() });
+                pending.add(
+                    ProducerId(producer),
+                    &GroupId::from("shop"),
+                    &TopicPartition::new("orders", 0),
+                    &value,
+                );
+            }
+            let ended =
+                markers.into_iter().flat_map(|(id, commits)| pending.end(ProducerId(id), commits));
+            assert_eq!(ended.map(|(_, _, value)| value.offset).collect::<Vec<_>>(), expected);
+            assert_eq!(pending, PendingOffsets::default());
+        }
     }
 }

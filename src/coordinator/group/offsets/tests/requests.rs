@@ -5,7 +5,8 @@ use uuid::Uuid;
 use super::*;
 use crate::group::GroupConfig;
 use crate::group::ids::GroupId;
-use ottla_types::{ErrorCode, Offset, TopicPartition};
+use crate::group::record::GroupRecord;
+use ottla_types::{ErrorCode, Offset, ProducerIdAndEpoch, TopicPartition};
 
 fn codes(response: &OffsetCommitResponse) -> Vec<ErrorCode> {
     let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
@@ -206,4 +207,18 @@ fn iteration_of_committed_offsets_resumes_after_any_key() {
         bench.delete(delete(group, topic, &[partition.0]));
         assert!(goes_on(&bench.machine, at), "{group} {topic} {partition}");
     }
+}
+
+#[test]
+fn offset_delete_voids_an_offset_in_an_open_transaction() {
+    let mut bench = Bench::new(GroupConfig::default());
+    let producer = ProducerIdAndEpoch::new(1, 0);
+    bench.machine.apply(&GroupRecord::Offset {
+        group: GroupId::from("g"),
+        partition: TopicPartition::new("t", 0),
+        value: Some(Default::default()),
+        producer: Some(producer),
+    });
+    assert_eq!(bench.delete(delete("g", "t", &[0])).error_code, 0);
+    assert_eq!(bench.machine.pending.end(producer.id, true).count(), 0);
 }
