@@ -49,18 +49,6 @@ pub(super) fn check_deletion(image: &Image, topic: &Topic) -> Result<(), Control
     Err(ControllerRefusal::new(ErrorCode::PolicyViolation, message))
 }
 
-/// Checks a topic that is to get more partitions.
-pub(super) fn check_growth(topic: &Topic) -> Result<(), ControllerRefusal> {
-    if !topic.is_remote_metadata() {
-        return Ok(());
-    }
-    let message = format!(
-        "{REMOTE_LOG_METADATA} cannot get more partitions: their number says in which of them the objects \
-         of a tiered partition are listed."
-    );
-    Err(ControllerRefusal::new(ErrorCode::PolicyViolation, message))
-}
-
 fn is_in_use(image: &Image, topic: &Topic) -> bool {
     topic.is_remote_metadata() && image.feature_level(REMOTE_VERSION) > 0
 }

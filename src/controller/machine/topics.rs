@@ -105,7 +105,14 @@ fn plan<'a>(
         );
         return Err(ControllerRefusal::new(ErrorCode::PolicyViolation, message));
     }
-    remote_topic::check_growth(topic)?;
+    if topic.is_internal() {
+        let message = format!(
+            "{} cannot get more partitions: keys are hashed by the partition count, so the brokers would no \
+             longer find the state that it stores.",
+            topic.name
+        );
+        return Err(ControllerRefusal::new(ErrorCode::PolicyViolation, message));
+    }
     let existing = topic.partitions.len();
     let added = i64::from(wanted.count) - i64::try_from(existing).unwrap_or(i64::MAX);
     if added <= 0 {

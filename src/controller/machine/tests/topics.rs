@@ -191,6 +191,17 @@ fn a_fenced_broker_gets_replicas_only_where_needed_and_is_not_in_sync() {
 }
 
 #[test]
+fn create_partitions_refuses_the_topics_of_coordinators() {
+    let mut world = World::of(3);
+    for name in ["__consumer_offsets", "__transaction_state", "__share_group_state"] {
+        create(&mut world, vec![topic(name, 2, 2)]);
+        let topics = vec![NewPartitions { topic: name.into(), count: 3, assignments: None }];
+        world.run(Command::CreatePartitions { topics, validate_only: false });
+        assert_eq!(world.image.topic(name).unwrap().partitions.len(), 2, "{name}");
+    }
+}
+
+#[test]
 fn create_partitions_adds_partitions_after_the_last() {
     let mut world = World::of(3);
     create(&mut world, vec![topic("t", 2, 2)]);
