@@ -222,3 +222,24 @@ fn rule_tombstones_replica_that_was_away_learns_of_deleted_keys_and_aborted_tran
         values.is_empty().then_some(())
     });
 }
+
+#[test]
+fn tombstones_of_the_schema_registry_stay() {
+    let cluster = Cluster::start(1, "log.cleaner.backoff.ms=50\n");
+    let config = [
+        ("cleanup.policy", "compact"),
+        ("delete.retention.ms", "0"),
+        ("max.compaction.lag.ms", "1"),
+    ];
+    let producer: ThreadedProducer<_> = cluster.client().create().unwrap();
+    let passes = || cluster.node(1).log_output().matches("removed_records").count();
+    for (topic, stays) in [("prices", false), ("_schemas", true)] {
+        cluster.create_topic(topic, 1, 1, &config);
+        for (key, payload) in [("deleted", None), ("other", Some("1")), ("other", Some("2"))] {
+            let before = passes();
+            producer.send(BaseRecord { payload, ..BaseRecord::to(topic).key(key) }).unwrap();
+            eventually("a compaction pass", || (passes() > before).then_some(()));
+        }
+        assert_eq!(last_values(&cluster, topic).0.contains_key(&b"deleted"[..]), stays, "{topic}");
+    }
+}

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 
 use ottla_config::{CleanerConfig, LiveConfig};
 use ottla_log::{CleanError, Cleaned, Cleaning, Log, PassLimits, StorageError};
+use ottla_metadata::topic_name::SCHEMAS;
 use ottla_replication::Replicas;
 use ottla_storage::{Offload, OffloadError, offload};
 use ottla_types::{Clock, Monotonic, Random, RateLimiter, TopicPartition};
@@ -168,11 +169,7 @@ impl Cleaner {
         let Some(mut cleaning) = offload(&*self.offload, begin).await? else { return Ok(None) };
         loop {
             let rate = self.rate()?;
-            // Whoever would miss a tombstone or a marker has to copy the whole log again (rule `tombstones`).
-            let name = cleaning.log().topic_partition();
-            if !self.are_all_replicas_in_sync(name)
-                || self.replicas.partition(name).is_ok_and(|it| it.is_source_of_repair())
-            {
+            if self.are_tombstones_needed(cleaning.log().topic_partition()) {
                 cleaning.keep_tombstones();
             }
             let slice_bytes = slice_bytes(rate);
@@ -192,6 +189,14 @@ impl Cleaner {
                 }
             }
         }
+    }
+
+    /// A replica that would miss one has to copy the whole log again (rule `tombstones`). Every node follows the schemas
+    /// as a consumer, and would not even notice.
+    fn are_tombstones_needed(&self, name: &TopicPartition) -> bool {
+        name.topic.as_str() == SCHEMAS
+            || !self.are_all_replicas_in_sync(name)
+            || self.replicas.partition(name).is_ok_and(|it| it.is_source_of_repair())
     }
 
     fn are_all_replicas_in_sync(&self, name: &TopicPartition) -> bool {
