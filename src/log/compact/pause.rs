@@ -44,7 +44,7 @@ impl Log {
             return Err("the topic's settings now keep more records");
         }
         // A repair may be half done, and a changed offset or epoch passes the checksum.
-        if self.has_damage_outside(None) {
+        if self.needs_repair() {
             return Err("the log is corrupt, and waits for its repair");
         }
         if self.is_copied.load(Ordering::Acquire) {

@@ -51,10 +51,13 @@ impl Log {
         *self.removed.lock()
     }
 
-    /// True if a reader from `offset` on may find a record without its tombstone, until a repair is complete.
-    pub fn is_half_repaired_at(&self, offset: Offset) -> bool {
-        let removed = self.removed_tombstones();
-        removed.is_mixed && offset < removed.end && self.has_damage_outside(None)
+    /// Notes that a repair has replaced all compacted segments by those of one other replica. Blocks.
+    pub fn end_repair_blocking(&self) -> Result<(), StorageError> {
+        let trimming = self.trimming.lock();
+        self.set_removed(
+            &trimming,
+            RemovedTombstones { is_mixed: false, ..self.removed_tombstones() },
+        )
     }
 
     /// True if records of a log that lacks `theirs` can be appended. Otherwise [`Log::prepare_to_copy`] comes first.
@@ -102,8 +105,12 @@ impl Log {
 
     /// True if records below `offset` may have been removed because of later ones.
     pub fn is_compacted_beyond(&self, offset: Offset) -> bool {
-        self.local_log_start_offset() < offset
-            && offset < self.compacted_to().max(self.removed_tombstones().end)
+        self.local_log_start_offset() < offset && offset < self.compacted_end()
+    }
+
+    /// The end of what is known to be compacted, here or where it was copied from.
+    pub fn compacted_end(&self) -> Offset {
+        self.compacted_to().max(self.removed_tombstones().end)
     }
 
     /// Sets the whole log aside and empties it, in the place of a truncation into its compacted part.

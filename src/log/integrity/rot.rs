@@ -19,9 +19,10 @@ impl Log {
         self.rot.found.load_full()
     }
 
-    /// True if a segment is known to be damaged, other than the one with the base offset `except`.
-    pub(crate) fn has_damage_outside(&self, except: Option<Offset>) -> bool {
-        self.damage().iter().any(|it| Some(it.segment) != except && self.has_segment(it.segment))
+    /// True if a segment is known to be damaged, or a repair is half done.
+    pub(crate) fn needs_repair(&self) -> bool {
+        self.removed_tombstones().is_mixed
+            || self.damage().iter().any(|it| self.has_segment(it.segment))
     }
 
     /// The segments with known damage, and those that a reader could not read, by base offset.
@@ -29,6 +30,10 @@ impl Log {
         let mut bases = self.rot.suspects.lock().clone();
         bases.extend(self.rot.found.load().iter().map(|finding| finding.segment));
         bases.retain(|base| self.has_segment(*base));
+        // Retention may have removed the damaged segment in the middle of its repair.
+        if bases.is_empty() && self.removed_tombstones().is_mixed {
+            bases.insert(self.first_base_offset());
+        }
         bases.into_iter().collect()
     }
 

@@ -51,6 +51,8 @@ pub struct SegmentCheck {
     epochs: EpochHistory,
     /// Number of batches that do not begin where the previous one ends, as after a compaction.
     gaps: u64,
+    /// See [`Self::into_compacted`].
+    was_compacted: bool,
     /// True if nothing more is appended to the segment.
     is_sealed: bool,
     cuts: u64,
@@ -101,6 +103,7 @@ impl Log {
             next_offset: point.next_offset,
             epochs: self.epochs.read().clone(),
             gaps: 0,
+            was_compacted: false,
             cuts,
             position: 0,
             expected: base,
@@ -180,7 +183,20 @@ impl SegmentCheck {
 
     /// True if the segment was compacted, or may have been: offsets may be missing.
     pub fn is_compacted(&self) -> bool {
-        self.gaps > 0 || self.log.config().cleanup_compact
+        // Before the start is read, which may move meanwhile.
+        let compacted_end = self.log.compacted_end();
+        let first = self.segment.base_offset().max(self.log.local_log_start_offset());
+        // The topic's policy may have changed since, and records that go from within a batch leave no gap.
+        self.was_compacted
+            || self.gaps > 0
+            || self.log.config().cleanup_compact
+            || first < compacted_end
+    }
+
+    /// Has the segment count as compacted, because another part of the log is, here or on another replica.
+    #[must_use]
+    pub fn into_compacted(self) -> Self {
+        Self { was_compacted: true, ..self }
     }
 
     pub(crate) fn log(&self) -> &Arc<Log> {

@@ -10,8 +10,9 @@ pub struct RemovedTombstones {
     pub end: Offset,
     /// Random, and drawn again whenever more are removed.
     pub(crate) id: i64,
-    /// True while a repair has replaced only some segments by those of another replica. This is not sent.
-    pub(crate) is_mixed: bool,
+    /// True while a repair has replaced only some segments by those of another replica. A record below `end` may be back
+    /// without its tombstone then. This is not sent.
+    pub is_mixed: bool,
 }
 
 impl RemovedTombstones {

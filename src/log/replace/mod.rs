@@ -29,7 +29,7 @@ use crate::stored;
 use ottla_record::BatchHeader;
 use ottla_storage::OpenMode;
 use ottla_topic_config::TopicConfig;
-use ottla_types::{Offset, TopicIdPartition};
+use ottla_types::{Offset, TimestampMs, TopicIdPartition};
 
 /// Bytes that are gathered before a write.
 const WRITE_BYTES: usize = 1 << 20;
@@ -226,10 +226,8 @@ impl Log {
         new.finish()?;
         let trimming = self.trimming.lock();
         let first = self.check_replaceable(old, &new)?;
-        let is_mixed =
-            new.is_uncompacted && self.has_damage_outside(Some(new.segment.base_offset()));
         let removed = match new.lacks_tombstones_below {
-            Some(end) => self.store_removal(&trimming, end, is_mixed)?,
+            Some(end) => self.store_removal(&trimming, end, new.is_uncompacted)?,
             None => self.removed_tombstones(),
         };
         self.rename_to_swap(&mut new)?;
@@ -238,6 +236,8 @@ impl Log {
         // A checkpoint that noted the old segments must not store them after this.
         self.cuts.fetch_add(1, Ordering::AcqRel);
         let segment = Arc::clone(&new.segment);
+        // Retention goes by this if the records have no timestamps.
+        segment.note_idle_since(old.iter().map(|it| it.newest()).fold(TimestampMs::NONE, Ord::max));
         if new.is_uncompacted {
             self.ends.compacted.fetch_min(segment.base_offset().0, Ordering::AcqRel);
         }

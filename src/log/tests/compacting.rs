@@ -512,3 +512,15 @@ fn compaction_syncs_the_commit_marker_before_it_removes_the_older_value() {
     assert_eq!(compact(&world, &log).records.kept, 1);
     assert_eq!(log.flushed_offset(), Offset(3));
 }
+
+#[test]
+fn compacted_segment_without_timestamps_keeps_its_age() {
+    let world = World::new();
+    let (directory, log) = compacted_log(&world);
+    for _ in 0..2 {
+        append(&log, keyed("a", Some("1"), TimestampMs::NONE), AppendOrigin::Client);
+    }
+    settle(&directory, &log);
+    assert_eq!(compact(&world, &log).records.kept, 1);
+    assert_eq!(log.sealed_segments()[0].newest(), START);
+}

@@ -55,7 +55,10 @@ impl Log {
                 ottla_types::reached!("log: an outdated copy is deleted");
                 match self.shared.discard_file(&path, Duration::ZERO) {
                     Err(error) if !error.is_not_found() => tracing::warn!(%error, "the file stays"),
-                    Ok(()) | Err(_) => {}
+                    Ok(()) => {
+                        tracing::info!(path = %path.display(), "the log was copied again, so this file is deleted")
+                    }
+                    Err(_) => {}
                 }
             }
         }

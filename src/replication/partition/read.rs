@@ -311,7 +311,8 @@ impl Partition {
             // Another leader's records may have taken their place while the disk was waited for.
             self.check_role(wanted.current_leader_epoch, reader)?;
         }
-        if self.log().is_half_repaired_at(wanted.fetch_offset) {
+        let removed = self.log().removed_tombstones();
+        if removed.is_mixed && wanted.fetch_offset < removed.end {
             return Err(ErrorCode::KafkaStorageError);
         }
         if self.removed_tombstones_for(reader) != removed_tombstones {

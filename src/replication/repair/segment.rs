@@ -25,6 +25,9 @@ enum Failure {
     /// No replica had the missing batches, for these reasons.
     #[error("{}", nowhere(.0))]
     NoSource(Vec<String>),
+    /// Its batches do not fit between ours.
+    #[error("the other replica has compacted its log")]
+    Compacted,
 }
 
 /// The replicas that one repair asks.
@@ -52,7 +55,7 @@ impl From<Failure> for MendOutcome {
     fn from(failure: Failure) -> Self {
         match &failure {
             Failure::Log(error) if error.is_passing() => MendOutcome::NotYet(error.to_string()),
-            Failure::Log(_) | Failure::Offload(_) | Failure::NoSource(_) => {
+            Failure::Log(_) | Failure::Offload(_) | Failure::NoSource(_) | Failure::Compacted => {
                 MendOutcome::Failed(failure.to_string())
             }
         }
@@ -75,7 +78,9 @@ impl Repairer {
                 ottla_types::reached!("replication: a segment changes during its repair");
                 return MendOutcome::NotYet("it changed meanwhile".to_owned());
             }
-            Some(findings) if findings.is_empty() => return MendOutcome::Sound,
+            Some(findings) if findings.is_empty() && !is_half_repaired(partition) => {
+                return MendOutcome::Sound;
+            }
             Some(_) => {}
         }
         match self.exchange(partition, check, base).await {
@@ -93,16 +98,19 @@ impl Repairer {
         check: SegmentCheck,
         base: Offset,
     ) -> Result<u64, Failure> {
-        if !check.is_compacted() {
+        let mut compacted_end = partition.log().compacted_end();
+        if !check.is_compacted() && !is_half_repaired(partition) {
             let sources = Sources::new(self.sources(partition, Trusted::All));
-            return self.replace(partition, check, &sources).await;
+            match self.replace(partition, check, &sources).await {
+                Err(Failure::Compacted) => compacted_end = base,
+                done => return done,
+            }
         }
         let sources = self.sources(partition, Trusted::InSync);
-        drop(check);
         let mut reasons = Vec::new();
         for source in sources {
             ottla_types::reached!("replication: a compacted log is repaired from one replica");
-            match self.take_whole(partition, base, source).await {
+            match self.take_whole(partition, base, compacted_end, source).await {
                 Err(Failure::NoSource(more)) => reasons.extend(more),
                 done => return done,
             }
@@ -112,11 +120,13 @@ impl Repairer {
 
     /// Takes a compacted log whole from one replica, up to the segment that is written to. A
     /// tombstone that one replica has dropped may hide a value that another still has. The damaged
-    /// segment comes last, so that after a crash in between all this begins again.
+    /// segment comes last, so that after a crash in between all this begins again. If the topic is no longer
+    /// compacted, the sound segments from `compacted_end` on may stay.
     async fn take_whole(
         &self,
         partition: &Arc<Partition>,
         damaged: Offset,
+        compacted_end: Offset,
         source: NodeId,
     ) -> Result<u64, Failure> {
         let log = partition.log();
@@ -124,13 +134,19 @@ impl Repairer {
         let sealed = partition.log().sealed_segments().into_iter().filter(|it| it.size_bytes() > 0);
         let mut bases: Vec<Offset> = sealed.map(|it| it.base_offset()).collect();
         bases.retain(|base| *base != damaged);
-        bases.push(damaged);
+        bases.extend((partition.log().size_bytes() > 0).then_some(damaged));
         let (sources, mut fetched_bytes) = (Sources::new(vec![source]), 0);
         for base in bases {
-            if let Some(check) = self.verify(partition, base).await? {
-                fetched_bytes += self.replace(partition, check, &sources).await?;
+            if let Some(check) = self.verify(partition, base).await?
+                && (base == damaged || base < compacted_end || check.is_compacted())
+            {
+                fetched_bytes += self.replace(partition, check.into_compacted(), &sources).await?;
             }
         }
+        let log = partition.log();
+        offload(partition.log().offload(), move || log.end_repair_blocking())
+            .await?
+            .map_err(MendError::from)?;
         Ok(fetched_bytes)
     }
 
@@ -240,6 +256,9 @@ impl Repairer {
             {
                 continue;
             }
+            if !mending.copies_whole() && missing < given.removed_tombstones.end {
+                return Err(Failure::Compacted);
+            }
             if mending.copies_whole() && !given.records.is_empty() {
                 mending.note_removed(sources.check_unchanged(given.removed_tombstones)?);
             }
@@ -258,6 +277,10 @@ impl Repairer {
         }
         Ok((mending, missing, None))
     }
+}
+
+fn is_half_repaired(partition: &Partition) -> bool {
+    partition.log().removed_tombstones().is_mixed
 }
 
 fn nowhere(reasons: &[String]) -> String {

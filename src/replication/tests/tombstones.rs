@@ -2,11 +2,12 @@
 
 use std::io::IoSlice;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::cluster::{Cluster, eventually, records, settings};
 use super::reading::{consumer, wanted};
-use ottla_log::{Cleaning, Mending, PassLimits, RemovedTombstones};
+use ottla_log::{Cleaning, Log, Mending, PassLimits, RemovedTombstones};
 use ottla_record::BatchBuilder;
 use ottla_storage::{Disk, OpenMode};
 use ottla_topic_config::TopicConfig;
@@ -55,6 +56,23 @@ async fn compact(cluster: &Cluster) {
         PassLimits { map_bytes: 1 << 16, load_factor: 0.9, read_bytes: 4 << 10, hash_key: [3, 4] };
     let mut pass = Cleaning::begin(&cluster.log_on(1), limits, SystemClock::new().wall()).unwrap();
     pass.step(u64::MAX).unwrap();
+}
+
+fn rot(cluster: &Cluster, node: i32, base: Offset) {
+    let log = cluster.log_on(node);
+    let path = log.path().join(format!("{:020}.log", base.0));
+    let file = cluster.machine(node).disk.open(&path, OpenMode::Write).unwrap();
+    file.write_at(&[IoSlice::new(b"rot")], 30).unwrap();
+    let mut check = log.verify_segment(base).unwrap();
+    while check.step(1_000) > 0 {}
+    assert_eq!(check.conclude().unwrap().len(), 1);
+}
+
+/// One step of a repair from a replica that has compacted the whole segment away.
+fn replace_by_nothing(log: &Arc<Log>, base: Offset) {
+    let mut mending = Mending::begin(&log.verify_segment(base).unwrap()).unwrap();
+    mending.note_removed(RemovedTombstones::default());
+    mending.finish().unwrap();
 }
 
 fn offsets_on(cluster: &Cluster, node: i32) -> Vec<i64> {
@@ -119,27 +137,53 @@ async fn rule_tombstones_half_repaired_log_serves_nothing_below_them() {
     compact(&cluster).await;
     compact(&cluster).await;
     let log = cluster.log_on(1);
-    let file =
-        cluster.machine(1).disk.open(&log.path().join(format!("{:020}.log", 2)), OpenMode::Write);
-    file.unwrap().write_at(&[IoSlice::new(b"rot")], 30).unwrap();
-    let mut check = log.verify_segment(Offset(2)).unwrap();
-    while check.step(1_000) > 0 {}
-    assert_eq!(check.conclude().unwrap().len(), 1);
+    rot(&cluster, 1, Offset(2));
     let error_at = async |offset| {
         cluster.node(1).replicas.fetch(consumer(wanted(offset), Duration::ZERO)).await[0].error
     };
-    // The other replica has compacted all of it away.
-    let replace = |base| {
-        let mut mending = Mending::begin(&log.verify_segment(Offset(base)).unwrap()).unwrap();
-        mending.note_removed(RemovedTombstones::default());
-        mending.finish().unwrap();
-    };
     assert_eq!(error_at(0).await, ErrorCode::None, "no repair has begun");
-    replace(1);
+    replace_by_nothing(&log, Offset(1));
     assert_eq!(
         [error_at(0).await, error_at(3).await],
         [ErrorCode::KafkaStorageError, ErrorCode::None]
     );
-    replace(2);
+    replace_by_nothing(&log, Offset(2));
+    assert_eq!(
+        error_at(0).await,
+        ErrorCode::KafkaStorageError,
+        "the repair goes on without any damage"
+    );
+    log.end_repair_blocking().unwrap();
     assert_eq!(error_at(0).await, ErrorCode::None);
+}
+
+#[tokio::test]
+async fn rule_tombstones_log_that_is_no_longer_compacted_is_repaired_whole() {
+    // Node 1 has removed the record at 1 and its tombstone at 2, and node 2 has both.
+    for (node, base, expected) in [(1, 1, &[0, 1, 2, 3, 4][..]), (2, 2, &[0, 3, 4])] {
+        let mut cluster = with_a_follower_that_is_away().await;
+        cluster.run(2).await;
+        eventually("node 2 to be in sync", || cluster.isr().len() == 2).await;
+        compact(&cluster).await;
+        compact(&cluster).await;
+        let log = cluster.log_on(node);
+        eventually("all to be committed", || log.high_watermark() == Offset(5)).await;
+        cluster.node(node).directory.checkpoint_blocking().unwrap();
+        log.set_config(settings(1));
+        rot(&cluster, node, Offset(base));
+        eventually("the repair", || log.segments_to_mend().is_empty()).await;
+        assert_eq!(offsets_on(&cluster, node), expected);
+    }
+}
+
+#[tokio::test]
+async fn rule_tombstones_half_done_repair_is_completed_although_no_damage_is_left() {
+    let mut cluster = with_a_follower_that_is_away().await;
+    cluster.run(2).await;
+    cluster.until_same(&[1, 2]).await;
+    cluster.node(2).directory.checkpoint_blocking().unwrap();
+    let log = cluster.log_on(2);
+    replace_by_nothing(&log, Offset(1));
+    cluster.node(2).replicas.mend(&cluster.orders_on(2)).await;
+    assert_eq!((offsets_on(&cluster, 2), log.segments_to_mend()), (vec![0, 1, 2], vec![]));
 }

@@ -14,6 +14,7 @@ use ottla_types::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition};
 
 use super::responses::ClientResponse;
 use super::writers::{Writers, Written};
+use crate::workload::table::TABLE;
 use crate::world::machine::Machine;
 
 /// The longest time that two leaders may answer at once after the earlier one is fenced: their
@@ -370,8 +371,9 @@ impl History {
         let mut from =
             compared.min(ends.end).max(log.local_log_start_offset()).max(self.compacted_to);
         // Only the source compacts a mirrored topic.
-        let is_compacted =
-            log.config().cleanup_compact && log.segment_count() > 1 && self.mirrored_end.is_none();
+        let is_compacted = (log.config().cleanup_compact || self.name.topic.as_str() == TABLE)
+            && log.segment_count() > 1
+            && self.mirrored_end.is_none();
         while from < ends.high_watermark && !is_compacted {
             // Rotten records are not this check's concern.
             let Ok(slice) = log.read(from, ends.high_watermark, 1 << 20, true) else { break };

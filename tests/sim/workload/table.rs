@@ -14,10 +14,12 @@ use ottla_record::{BatchBuilder, batches};
 use ottla_types::{Offset, ProducerIdAndEpoch, Random};
 use parking_lot::Mutex;
 
+use super::upkeep::A_TOPIC;
 use super::{Surroundings, admin, produce};
 use crate::client::Client;
+use crate::mirror::plan::pick;
 
-pub const TABLE: &str = "prices";
+pub const TABLE: &str = "balances";
 
 pub const PROPERTIES: &str = "log.cleaner.backoff.ms=150\nlog.cleaner.dedupe.buffer.size=2097152\n\
                               log.initial.task.delay.ms=0\n";
@@ -117,7 +119,7 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
     let random = around.random(TABLE);
     let config = [
         ("cleanup.policy", "compact"),
-        ("delete.retention.ms", ["0", "0", "700"][usize::try_from(random.below(3))?]),
+        ("delete.retention.ms", pick(&*random, &["0", "0", "700"])),
         ("internal.segment.bytes", "1500"),
         ("min.cleanable.dirty.ratio", "0.01"),
         ("min.compaction.lag.ms", "0"),
@@ -139,12 +141,25 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
         client: around.client(name),
         count: 0,
     };
-    futures::future::join(
+    futures::future::join3(
+        change_policy(&around, &*random, until),
         writer("plain").run_plain(until),
         writer("atomic").run_transactions(until),
     )
     .await;
     Ok(())
+}
+
+/// In every third run compaction is switched off and on. Retention is too long to delete anything.
+async fn change_policy(around: &Surroundings, random: &dyn Random, until: Duration) {
+    let (mut client, changes) = (around.client("policy"), random.below(3) == 0);
+    while changes && around.trace.now() < until {
+        tokio::time::sleep(Duration::from_millis(random.below(4_000))).await;
+        let config =
+            [("cleanup.policy", pick(random, &["compact", "compact,delete", "delete"]).to_owned())];
+        let result = admin::configure(&mut client, A_TOPIC, TABLE, &config).await;
+        around.trace.note("policy", format_args!("sets {config:?}: {result:?}"));
+    }
 }
 
 /// A producer with keys of its own.

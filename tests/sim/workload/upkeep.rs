@@ -24,7 +24,7 @@ const PAUSE_MS: u64 = 700;
 const TIMEOUT_MS: i32 = 1_500;
 
 /// The resource type of topics.
-const A_TOPIC: i8 = 2;
+pub const A_TOPIC: i8 = 2;
 
 /// The operations on a key.
 const SET: i8 = 0;
