@@ -410,7 +410,7 @@ impl Options {
             false => "",
         };
         // A follower that has to catch up then gets one part after the other.
-        let slowly = match self.scripted || (self.plan.compacts && self.plan.producers.is_empty()) {
+        let slowly = match self.scripted || self.plan.only_compacts() {
             true => "replica.fetch.max.bytes=300\nreplica.fetch.response.max.bytes=600\n",
             false => "",
         };

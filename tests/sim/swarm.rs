@@ -35,7 +35,7 @@ pub fn options(seed: u64) -> Options {
         _ => mixture(seed, random),
     };
     // Under most other faults the ISR is too seldom whole for tombstones to go.
-    if options.plan.compacts && options.plan.producers.is_empty() && random.below(2) == 0 {
+    if options.plan.only_compacts() && random.below(2) == 0 {
         return options;
     }
     Options { weights: Weights::drawn(random), ..options }

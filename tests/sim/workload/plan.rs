@@ -148,6 +148,11 @@ impl Plan {
         }
     }
 
+    /// True if clients write to the compacted topic alone.
+    pub fn only_compacts(&self) -> bool {
+        self.compacts && self.producers.is_empty()
+    }
+
     /// True if the clients' topic loses committed records in unclean elections.
     pub fn is_unclean(&self) -> bool {
         self.tiering.is_some_and(|tiering| tiering.is_unclean)

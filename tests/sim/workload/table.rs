@@ -14,6 +14,7 @@ use ottla_record::{BatchBuilder, batches};
 use ottla_types::{Offset, ProducerIdAndEpoch, Random};
 use parking_lot::Mutex;
 
+use super::transactional::TRANSACTION;
 use super::upkeep::A_TOPIC;
 use super::{Surroundings, admin, produce};
 use crate::client::Client;
@@ -23,9 +24,6 @@ pub const TABLE: &str = "balances";
 
 pub const PROPERTIES: &str = "log.cleaner.backoff.ms=150\nlog.cleaner.dedupe.buffer.size=2097152\n\
                               log.initial.task.delay.ms=0\n";
-
-/// FindCoordinator's number for transactional ids.
-const A_TRANSACTION_KEY: i8 = 1;
 
 /// The last value of each key that is not deleted.
 pub type Table = BTreeMap<String, String>;
@@ -235,7 +233,7 @@ impl Writer<'_> {
     /// Aborts what is open.
     async fn init(&mut self) -> Option<ProducerIdAndEpoch> {
         tokio::time::sleep(Duration::from_millis(50)).await;
-        let coordinator = self.client.coordinator(A_TRANSACTION_KEY, self.name).await?;
+        let coordinator = self.client.coordinator(TRANSACTION, self.name).await?;
         let request = InitProducerIdRequest {
             transactional_id: Some(self.name.into()),
             transaction_timeout_ms: 2_000,
@@ -254,7 +252,7 @@ impl Writer<'_> {
             self.send(&write, Some((producer, self.around.plan.sequence(sent)))).await?;
             writes.push(write);
         }
-        let coordinator = self.client.coordinator(A_TRANSACTION_KEY, self.name).await?;
+        let coordinator = self.client.coordinator(TRANSACTION, self.name).await?;
         let committed = self.random.below(2) == 0;
         let request = EndTxnRequest {
             transactional_id: self.name.into(),

@@ -55,7 +55,7 @@ const LATE: u64 = 4;
 
 /// FindCoordinator's numbers for groups and for transactional ids.
 const GROUP: i8 = 0;
-const TRANSACTION: i8 = 1;
+pub const TRANSACTION: i8 = 1;
 
 /// The generation of a client: which versions of the requests it sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
