@@ -6,6 +6,7 @@ import json
 import shlex
 from pathlib import Path
 
+import dockerfile
 from payload import Payload, archive, copy
 from project import DESCRIPTION, LICENCE, ROOT, VERSION, PackagingError, Target, run, this_machine
 
@@ -54,9 +55,8 @@ def assemble(payload: Payload, work: Path, layer: Path) -> None:
 
 def dockerfile_settings() -> list[str]:
     flags = []
-    for line in (ROOT / "Dockerfile").read_text().rpartition("\nFROM ")[2].splitlines()[1:]:
-        instruction, _, rest = line.partition(" ")
-        if not instruction.isupper() or instruction == "COPY":
+    for instruction, rest in dockerfile.last_stage():
+        if instruction == "COPY":
             continue
         if instruction not in SETTINGS:
             raise PackagingError(f"the Dockerfile's last stage has {instruction}: add it to deploy/packages/image.py")

@@ -10,6 +10,9 @@ import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
+sys.path.append(str(ROOT / "deploy/packages"))
+import dockerfile
+
 CARGO = """#!/bin/sh
     [ "$1 $2" = "build --profile" ] || exit 2
     "$CARGO" metadata --locked --format-version 1 >/dev/null || exit
@@ -24,9 +27,8 @@ def build(profile: str, folder: Path) -> None:
     (folder / "bin" / "cargo").chmod(0o755)
     cargo = subprocess.check_output(["sh", "-c", "command -v cargo"], text=True).strip()
     env = {**os.environ, "CARGO": cargo, "PATH": f"{folder}/bin:{os.environ['PATH']}"}
-    instructions = (ROOT / "Dockerfile").read_text().replace("\\\n", "").splitlines()
     is_build_stage = takes_profile = False
-    for name, _, rest in (line.partition(" ") for line in instructions):
+    for name, rest in dockerfile.instructions():
         if name == "FROM":
             is_build_stage, takes_profile = rest.endswith((" AS manifests", " AS dependencies", " AS build")), False
         elif name == "ARG" and rest == "PROFILE":
@@ -53,7 +55,7 @@ def build(profile: str, folder: Path) -> None:
 def check_context() -> None:
     """The engine gets only what .dockerignore lets through, and assemble.sh only what the Dockerfile copies."""
     allowed = [line[1:] for line in (ROOT / ".dockerignore").read_text().splitlines() if line.startswith("!")]
-    copies = [line.split()[1:-1] for line in (ROOT / "Dockerfile").read_text().splitlines() if re.match("COPY (?!--from)", line)]
+    copies = [rest.split()[:-1] for name, rest in dockerfile.instructions() if name == "COPY" and not rest.startswith("--from")]
     copied = [source for sources in copies for source in sources]
     used = re.findall(r'\$project"?/([\w./*-]+)', (ROOT / "deploy" / "image" / "assemble.sh").read_text())
     for paths, folders, lack in (copied, allowed, ".dockerignore keeps out"), (used, copied, "the Dockerfile does not copy"):

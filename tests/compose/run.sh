@@ -73,5 +73,5 @@ await "three healthy containers" healthy 3
 size=$(docker image inspect --format '{{.Size}}' ottla:local)
 [ "$size" -le 70000000 ] || { echo "the image has $size bytes, more than 70 MB"; exit 1; }
 # Indented: scripts/steady.py repeats this script as one test.
-python3 tests/containers/main.py --docker ottla:local 2>&1 | sed 's/^/  /'
+PYTHONPATH=tests/clients python3 tests/containers/main.py --docker ottla:local 2>&1 | sed 's/^/  /'
 echo "compose: ok"

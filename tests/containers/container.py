@@ -1,17 +1,15 @@
 """What tests do with a container, whichever engine runs it: folder_engine.py or docker_engine.py."""
 
 import subprocess
-import time
 from abc import ABC, abstractmethod
+
+from waiting import until
 
 LIMIT_SECONDS = 40
 
 
 def wait_until(what: str, is_so) -> None:
-    end = time.monotonic() + LIMIT_SECONDS
-    while not is_so():
-        assert time.monotonic() < end, f"waited {LIMIT_SECONDS} s for {what}"
-        time.sleep(0.02)
+    until(what, is_so, seconds=LIMIT_SECONDS)
 
 
 class Container(ABC):

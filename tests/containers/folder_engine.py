@@ -9,19 +9,22 @@ import shutil
 import signal
 import stat
 import subprocess
+import sys
 from pathlib import Path
 
 from container import Container, Network, wait_until
 
 PROJECT = Path(__file__).resolve().parent.parent.parent
+sys.path.append(str(PROJECT / "deploy/packages"))
+import dockerfile
+
 NUMBERS = itertools.count(1)
 
 
 class Image:
     def __init__(self, root: Path):
         self.root = root
-        last_stage = (PROJECT / "Dockerfile").read_text().rpartition("\nFROM ")[2]
-        instructions = [line.split(" ", 1) for line in last_stage.splitlines()[1:] if line[:1].isupper()]
+        instructions = dockerfile.last_stage()
         last = dict(instructions)
         self.env = dict(rest.split("=", 1) for name, rest in instructions if name == "ENV")
         self.user, self.workdir, self.volume = last["USER"], last["WORKDIR"], last["VOLUME"]

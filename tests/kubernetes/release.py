@@ -4,7 +4,6 @@ import base64
 import json
 import os
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache
@@ -13,6 +12,7 @@ from pathlib import Path
 from control_plane import ControlPlane
 from folder_engine import PROJECT, FolderNetwork, Image, open_image
 from kubelet import Kubelet
+from waiting import pause, until
 
 CHART = PROJECT / "deploy/helm/ottla"
 NAMESPACE = "shop"
@@ -76,12 +76,14 @@ class Release:
             counts = [status.get(key) for key in ("replicas", "readyReplicas", "updatedReplicas")]
             return status.get("observedGeneration") == described["metadata"]["generation"] and counts == [wanted] * 3
 
-        end = time.monotonic() + ROLLOUT_SECONDS
-        while not all(map(is_done, self.plane.request("GET", "/apis/apps/v1/statefulsets")["items"])):
+        def are_all_done() -> bool:
+            if all(map(is_done, self.plane.request("GET", "/apis/apps/v1/statefulsets")["items"])):
+                return True
             if self.kubelet.failure:
                 raise self.kubelet.failure
-            assert time.monotonic() < end, f"waited {ROLLOUT_SECONDS} s for the pods"
-            time.sleep(0.2)
+            return False
+
+        until("the pods", are_all_done, pause, ROLLOUT_SECONDS)
 
     def secret(self, name: str, key: str) -> str:
         return base64.b64decode(self.plane.request("GET", f"/api/v1/namespaces/{NAMESPACE}/secrets/{name}")["data"][key]).decode()
