@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::directory::LogDirectory;
-use crate::directory::meta_properties::{read_partition_metadata, write_partition_metadata};
+use crate::directory::meta_properties::{read_partition_metadata, replace_partition_metadata};
 use crate::directory::to_open::LogToOpen;
 use crate::error::{CreateError, StorageError};
 use crate::known::names::{DirectoryName, discarded_name, is_too_long_for_a_future};
@@ -67,7 +67,8 @@ impl LogDirectory {
         let path = self.shared.path.join(name);
         let disk = &*self.shared.disk;
         disk.create_dir_all(&path).map_err(StorageError::io("make", &path))?;
-        write_partition_metadata(disk, &path, topic_id)?;
+        // Durably: without its id the folder is dropped, and the catalog's entry passes for a missing log.
+        replace_partition_metadata(disk, &path, topic_id)?;
         let segment = Arc::new(Segment::open(&self.shared.disk, &path, start)?);
         let name = topic_partition.clone();
         let parts = LogParts {

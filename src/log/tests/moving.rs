@@ -439,7 +439,7 @@ enum Fails {
 #[test]
 fn a_move_that_fails_anywhere_leaves_one_whole_log() {
     for fails in [Fails::Disk, Fails::Applied, Fails::Flushed] {
-        for power_fails in [None, Some(5), Some(6)] {
+        for power_fails in (0..12).map(Some).chain([None]) {
             let mut outcomes = [0; 3];
             for nth in 1.. {
                 let about = format!("{fails:?} {nth}, power fails: {power_fails:?}");
