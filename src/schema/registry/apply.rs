@@ -74,7 +74,10 @@ impl Registry {
 
     fn unset(&mut self, key: &Key) {
         match key {
-            Key::Schema(key) => self.versions.remove(key),
+            Key::Schema(key) => {
+                self.versions.remove(key);
+                self.cleared.remove(key);
+            }
             Key::Config(scope) => drop(self.configs.remove(scope)),
             Key::Mode(scope) => drop(self.modes.remove(scope)),
             Key::Context(context) => drop(self.contexts.remove(context)),
@@ -93,6 +96,7 @@ impl Registry {
         {
             stored.content = known.content.clone();
         }
+        self.cleared.remove(&key);
         self.versions.insert(key, stored);
         Ok(())
     }
@@ -120,7 +124,10 @@ impl Registry {
             .filter(|(_, stored)| stored.deleted)
             .map(|(key, _)| key.clone())
             .collect();
-        forgotten.iter().for_each(|key| self.versions.remove(key));
+        for key in forgotten {
+            self.versions.remove(&key);
+            self.cleared.insert(key);
+        }
     }
 }
 

@@ -56,7 +56,7 @@ pub use record::Record;
 pub use reference::Reference;
 pub use terms::{Deleted, Limit, Page, Version};
 
-use record::Key;
+use record::{Key, VersionKey};
 use subject::Subject;
 use versions::Versions;
 
@@ -75,6 +75,9 @@ pub struct Registry {
     /// Keys in a form that only other registries write, as in a dump that was taken over.
     /// Compaction tells keys by their bytes, so these records must be deleted by exactly these.
     foreign_keys: OrdSet<(Key, Bytes)>,
+    /// Versions that a `CLEAR_SUBJECT` removed without tombstones, as older releases of Confluent's
+    /// registry do. Their records are still in the topic.
+    cleared: OrdSet<VersionKey>,
 }
 
 /// What holds where no configuration says otherwise.

@@ -76,7 +76,7 @@ impl Registry {
                 numbers.iter().rev().map(|version| KeyChange::forget(&subject, *version));
             forgotten.chain(self.forget_settings(&subject)).collect()
         } else {
-            vec![self.hide_all(&subject)]
+            self.forget_cleared(&subject).chain([self.hide_all(&subject)]).collect()
         };
         Ok(Plan { changes, response: ChangeResponse::Versions(numbers) })
     }
@@ -87,6 +87,13 @@ impl Registry {
         let last = self.versions.of(subject).next_back().map_or(0, |(key, _)| key.version);
         let value = object([("subject", text(subject.text())), ("version", number(last))]);
         KeyChange::Set(Key::DeleteSubject(subject.clone()), value)
+    }
+
+    /// Tombstones for cleared versions. They would come back once compaction has removed the
+    /// subject's earlier deletion: only what is deleted is cleared.
+    fn forget_cleared(&self, subject: &Subject) -> impl Iterator<Item = KeyChange> {
+        let all = VersionKey::new(subject, 1)..=VersionKey::new(subject, i32::MAX);
+        self.cleared.range(all).map(|key| KeyChange::Delete(Key::Schema(key.clone())))
     }
 
     fn forget_settings(&self, subject: &Subject) -> Vec<KeyChange> {

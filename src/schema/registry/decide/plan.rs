@@ -62,8 +62,9 @@ impl Registry {
     }
 
     /// Records that keep the highest ids of contexts from being given again, if a version with such
-    /// an id is about to vanish.
+    /// an id is about to vanish, or has: other registries remove it without such a record.
     fn kept_ids(&self, changes: &[KeyChange]) -> Vec<Record> {
+        let is_gone = |context: &str, id: i32| self.versions.with_id(context, id).next().is_none();
         let mut kept = BTreeMap::new();
         for change in changes {
             let (key, new_id) = match change {
@@ -74,8 +75,9 @@ impl Registry {
             let old_id = self.versions.get(key).map(|stored| stored.id);
             let highest = self.highest_ids.get_key_value(key.subject.context());
             if let Some((context, highest)) = highest
-                && old_id == Some(*highest)
-                && new_id != old_id
+                && new_id != Some(*highest)
+                && (old_id == Some(*highest)
+                    || (new_id < Some(*highest) && is_gone(context, *highest)))
             {
                 kept.insert(context.clone(), *highest);
             }

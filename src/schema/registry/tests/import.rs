@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::{Bench, compact, replay};
 use crate::document::Document;
-use crate::registry::{NewSchema, Record, Version};
+use crate::registry::{Deleted, NewSchema, Record, Version};
 
 #[test]
 fn imported_schemas_keep_their_ids_and_versions() {
@@ -53,6 +53,40 @@ fn schemas_topic_of_another_registry_can_be_loaded() {
     bench.go_on(&[("delete a 1 permanently", ""), ("delete-config *", "")]);
     // Nothing of it comes back when compaction has removed the deletions.
     assert_eq!(replay(&compact(&bench.log, false)), bench.registry);
+}
+
+/// Plays changes, after which another registry writes a record.
+fn followed_by(lines: &[(&str, &str)], foreign: Record) -> Bench {
+    let mut bench = Bench::play(lines);
+    bench.registry.apply(&foreign).unwrap();
+    bench.log.push(foreign);
+    bench
+}
+
+#[test]
+fn highest_id_that_another_registry_deleted_is_kept_with_the_next_version() {
+    let mut bench = followed_by(
+        &[("register a x", "version 1 id 1"), ("register b y", "version 1 id 2")],
+        record(r#"{"keytype":"SCHEMA","subject":"b","version":1,"magic":1}"#, ""),
+    );
+    bench.go_on(&[("register c x", "version 1 id 1")]);
+    bench.registry = replay(&compact(&bench.log, true));
+    bench.go_on(&[("register d z", "version 1 id 3")]);
+}
+
+#[test]
+fn versions_that_another_registry_cleared_stay_gone_after_compaction() {
+    let mut bench = followed_by(
+        &[
+            ("register a x", "version 1"),
+            ("register a x y=", "version 2"),
+            ("delete-subject a", "deleted [1, 2]"),
+        ],
+        record(r#"{"keytype":"CLEAR_SUBJECT","subject":"a","magic":0}"#, r#"{"subject":"a"}"#),
+    );
+    bench.go_on(&[("register a z", "version 1 id 3"), ("delete-subject a", "deleted [1]")]);
+    bench.registry = replay(&compact(&bench.log, true));
+    assert_eq!(bench.versions("a", Deleted::Included), "[1]");
 }
 
 /// A registry with version 1 of the subject `a`, which another registry has stored under the id 5.
