@@ -160,75 +160,95 @@ pub(super) async fn run<R: Guarded, F: Future<Output = Outcome<R::Response>>>(
     let version = header.api_version;
     let Bounds { rights, charge } = bounds;
     let charge = charge.filter(|_| !request.is_exempt_from_quotas(version, rights.as_ref()));
-    let mut responder = Responder::<R> {
+    let mut responder = Responder {
+        api: R::API,
         requests: Arc::clone(&context.requests),
         version,
         correlation_id: header.correlation_id,
-        complete: Vec::new(),
         encoded: None,
         charge,
         worked: Duration::ZERO,
     };
     let guarded = rights.as_ref().map(|rights| request.guard(version, rights));
     let spent = responder.charge.as_ref().map(|charge| request.spend(version, charge));
+    let mut amendments = Vec::new();
     for verdict in guarded.into_iter().chain(spent) {
         match verdict {
             Verdict::Pass => {}
-            Verdict::Amend(complete) => responder.complete.push(complete),
-            Verdict::Refuse(response) => return Handled::Now(responder.respond(response)),
+            Verdict::Amend(complete) => amendments.push(complete),
+            Verdict::Refuse(response) => {
+                return Handled::Now(responder.respond(response, amendments));
+            }
             Verdict::Close(reason) => return Handled::Now(ServiceResponse::Close(reason)),
         }
     }
     let outcome = handle(Call { context, version, request, rights }).await;
     responder.worked = responder.charge.as_ref().map_or(Duration::ZERO, Charge::worked);
     match outcome {
-        Outcome::Now(response) => Handled::Now(responder.respond(response)),
+        Outcome::Now(response) => Handled::Now(responder.respond(response, amendments)),
         Outcome::Encoded(response, elements) => {
             responder.encoded = Some(elements);
-            Handled::Now(responder.respond(response))
+            Handled::Now(responder.respond(response, amendments))
         }
-        Outcome::Later(response, begins) => {
-            Handled::Later(async move { responder.respond(response.await) }.boxed(), begins)
-        }
+        Outcome::Later(response, begins) => Handled::Later(
+            async move { responder.respond(response.await, amendments) }.boxed(),
+            begins,
+        ),
         Outcome::Silence => Handled::Now(responder.silence()),
         Outcome::Close(reason) => Handled::Now(ServiceResponse::Close(reason)),
     }
 }
 
+/// A response of any API. With it most of [`Responder`] is compiled once, and not for each API.
+trait Body {
+    fn write(&self, writer: &mut Writer, version: i16) -> Result<(), EncodeError>;
+
+    /// Turns into a response with only this error. False if the API has none.
+    fn fail_with(&mut self, error: ErrorCode) -> bool;
+}
+
+impl<M: Message> Body for M {
+    fn write(&self, writer: &mut Writer, version: i16) -> Result<(), EncodeError> {
+        self.encode(writer, version)
+    }
+
+    fn fail_with(&mut self, error: ErrorCode) -> bool {
+        M::failure(error.code()).map(|failure| *self = failure).is_some()
+    }
+}
+
 /// Completes a response, encodes it with its header, counts its errors, and charges the client.
-struct Responder<R: Request> {
+struct Responder {
+    api: ApiKey,
     requests: Arc<Requests>,
     version: i16,
     correlation_id: i32,
-    complete: Vec<Complete<R::Response>>,
     encoded: Option<EncodedElements>,
     charge: Option<Charge>,
     /// How long the client is throttled for the work on its request.
     worked: Duration,
 }
 
-impl<R: Request> Responder<R> {
-    fn respond(self, mut response: R::Response) -> ServiceResponse {
-        let mut this = self;
-        std::mem::take(&mut this.complete).into_iter().for_each(|complete| complete(&mut response));
-        let writer = match this.encode(&response, Duration::ZERO) {
+impl Responder {
+    fn respond<M: Message>(self, mut response: M, amendments: Vec<Complete<M>>) -> ServiceResponse {
+        amendments.into_iter().for_each(|complete| complete(&mut response));
+        self.send(&mut response)
+    }
+
+    fn send(mut self, response: &mut dyn Body) -> ServiceResponse {
+        let encoded = self.encode(response, Duration::ZERO);
+        let writer = match encoded.or_else(|error| self.fail(response, &error)) {
             Ok(writer) => writer,
-            Err(error) => match this.fail(&error) {
-                Ok((failure, writer)) => {
-                    response = failure;
-                    writer
-                }
-                Err(reason) => return ServiceResponse::Close(reason),
-            },
+            Err(reason) => return ServiceResponse::Close(reason),
         };
         for (code, times) in writer.errors() {
-            this.requests.note_error(R::API, *code, *times);
+            self.requests.note_error(self.api, *code, *times);
         }
-        let throttle_time = this.charge(writer.len());
+        let throttle_time = self.charge(writer.len());
         if throttle_time.is_zero() {
             return ServiceResponse::Frame(writer.into_parts());
         }
-        match this.encode(&response, throttle_time) {
+        match self.encode(response, throttle_time) {
             Ok(throttled) => ServiceResponse::Throttled(
                 Box::new(ServiceResponse::Frame(throttled.into_parts())),
                 throttle_time,
@@ -239,16 +259,16 @@ impl<R: Request> Responder<R> {
 
     /// Answers with an error instead of a response that cannot be encoded. A client whose connection is closed
     /// sends its request again, and so would repeat a change that was made.
-    fn fail(&mut self, error: &EncodeError) -> Result<(R::Response, Writer), String> {
+    fn fail(&mut self, response: &mut dyn Body, error: &EncodeError) -> Result<Writer, String> {
         self.encoded = None;
-        let (api, version) = (R::API, self.version);
+        let (api, version) = (self.api, self.version);
         tracing::error!(?api, version, %error, "a response could not be encoded");
-        R::Response::failure(ErrorCode::UnknownServerError.code())
-            .and_then(|failure| {
-                let writer = self.encode(&failure, Duration::ZERO).ok()?;
-                // Without its error, which some versions leave out, it would say that all is well.
-                (!writer.errors().is_empty()).then_some((failure, writer))
-            })
+        let has_failure = response.fail_with(ErrorCode::UnknownServerError);
+        has_failure
+            .then(|| self.encode(response, Duration::ZERO).ok())
+            .flatten()
+            // Without its error, which some versions leave out, it would say that all is well.
+            .filter(|writer| !writer.errors().is_empty())
             .ok_or_else(|| format!("the {api:?} response of version {version} cannot be encoded"))
     }
 
@@ -267,17 +287,13 @@ impl<R: Request> Responder<R> {
     }
 
     /// Encodes a response with its `throttle_time_ms`.
-    fn encode(
-        &self,
-        response: &R::Response,
-        throttle_time: Duration,
-    ) -> Result<Writer, EncodeError> {
+    fn encode(&self, response: &dyn Body, throttle_time: Duration) -> Result<Writer, EncodeError> {
         let mut writer = Writer::throttling(throttle_time);
-        encode_response_header(R::API, self.version, self.correlation_id, &mut writer);
+        encode_response_header(self.api, self.version, self.correlation_id, &mut writer);
         if let Some(elements) = &self.encoded {
             writer.begin_next_array_with(elements.clone());
         }
-        response.encode(&mut writer, self.version)?;
+        response.write(&mut writer, self.version)?;
         Ok(writer)
     }
 }
