@@ -70,3 +70,4 @@ pub use encoding::decode as decode_record;
 pub use offsets::lag;
 pub use snapshot::GroupsSnapshot;
 pub use state::{GroupMachine, Note};
+pub use streams::check_description_update;

@@ -8,17 +8,14 @@ use std::sync::Arc;
 use crate::dispatch::{Call, Handler, Outcome};
 use crate::groups::lookup::caller;
 use crate::streams_groups::switches::Switches;
+use ottla_coordinator::group::check_description_update;
 use ottla_coordinator::group_coordinator::GroupCoordinator;
 use ottla_protocol::Str;
 use ottla_protocol::messages::streams_group_topology_description_update::{
     StreamsGroupTopologyDescriptionUpdateRequest as UpdateRequest,
     StreamsGroupTopologyDescriptionUpdateResponse as UpdateResponse,
 };
-use ottla_types::ErrorCode::{self, InvalidRequest, UnsupportedVersion};
-
-/// Kafka's words, which its tests compare.
-const SWITCHED_OFF: &str =
-    "The broker has no streams group topology description plugin configured.";
+use ottla_types::ErrorCode::{self, UnsupportedVersion};
 
 pub(super) struct StreamsGroupTopologyDescriptionUpdate {
     pub groups: Arc<GroupCoordinator>,
@@ -32,12 +29,10 @@ impl Handler for StreamsGroupTopologyDescriptionUpdate {
         let Call { context, version, request, .. } = call;
         let (error, message) = if !self.switches.serves_groups() {
             (UnsupportedVersion, None)
-        } else if !self.switches.stores_descriptions() {
-            (UnsupportedVersion, Some(SWITCHED_OFF))
-        } else if request.member_id.trim().is_empty() {
-            (InvalidRequest, Some("MemberId can't be empty."))
-        } else if request.group_id.trim().is_empty() {
-            (InvalidRequest, Some("GroupId can't be empty."))
+        } else if let Err((error, message)) =
+            check_description_update(&request, self.switches.stores_descriptions())
+        {
+            (error, Some(message))
         } else {
             let response =
                 self.groups.update_topology_description(caller(&context, version), request);

@@ -62,20 +62,30 @@ pub(super) fn update(
     draft.reply(request.request_id, GroupResponse::DescriptionUpdated(response));
 }
 
+/// The checks that need no group, so that any broker makes them. The messages are Kafka's: its tests compare them.
+pub fn check_description_update(
+    request: &StreamsGroupTopologyDescriptionUpdateRequest,
+    stores_descriptions: bool,
+) -> Result<(), (ErrorCode, &'static str)> {
+    if !stores_descriptions {
+        let message = "The broker has no streams group topology description plugin configured.";
+        Err((ErrorCode::UnsupportedVersion, message))
+    } else if request.member_id.trim().is_empty() {
+        Err((ErrorCode::InvalidRequest, "MemberId can't be empty."))
+    } else if request.group_id.trim().is_empty() {
+        Err((ErrorCode::InvalidRequest, "GroupId can't be empty."))
+    } else {
+        Ok(())
+    }
+}
+
 fn store(
     draft: &mut Draft<'_>,
     request: &StreamsGroupTopologyDescriptionUpdateRequest,
 ) -> Result<(), GroupRefusal> {
     let (group_id, member_id) = (&request.group_id, &request.member_id);
-    if !draft.config().streams.stores_descriptions {
-        let message = "The broker has no streams group topology description plugin configured.";
-        return Err(GroupRefusal::new(ErrorCode::UnsupportedVersion, message));
-    }
-    for (field, id) in [("MemberId", member_id), ("GroupId", group_id)] {
-        if id.trim().is_empty() {
-            return Err(invalid(format!("{field} can't be empty.")));
-        }
-    }
+    check_description_update(request, draft.config().streams.stores_descriptions)
+        .map_err(|(code, message)| GroupRefusal::new(code, message))?;
     let mut edit = Edit::open(draft, group_id)?;
     let is_member = edit.group.members.contains_key(member_id.as_str());
     let topology = edit.group.topology.clone().filter(|_| is_member);

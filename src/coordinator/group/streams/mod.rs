@@ -58,6 +58,7 @@ use crate::group::state::Group;
 use crate::group::streams::state::StreamsGroup;
 use ottla_protocol::messages::join_group::JoinGroupRequest;
 
+pub use description::check_description_update;
 pub(super) use leave::{expire, loaded, remove};
 
 /// Removes an empty streams group that a classic member is about to join. Its offsets stay.
