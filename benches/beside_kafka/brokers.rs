@@ -1,6 +1,5 @@
 //! A cluster of Ottla or of Kafka, started from the same properties.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -9,7 +8,7 @@ use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
 use rdkafka::client::DefaultClientContext;
 
-use crate::harness::{ChildProcess, PATIENCE, cpu_seconds_of, eventually_within, free_port};
+use crate::harness::{Cluster, Host, PATIENCE, eventually_within};
 
 /// The topic that producers write to.
 pub const TOPIC: &str = "load";
@@ -48,21 +47,26 @@ impl Product {
         }
     }
 
+    fn program(&self) -> &Path {
+        match self {
+            Product::Ottla(program) => program,
+            Product::Kafka(_) => Path::new("java"),
+        }
+    }
+
     /// Formats the node's directory where that is needed, and returns the command that runs the node.
     fn command(&self, properties: &Path) -> Command {
-        let mut command;
+        let mut command = Command::new(self.program());
         match self {
-            Product::Ottla(program) => {
-                command = Command::new(program);
-                command.args(["broker", "--override", "ottla.http.listeners=", "--config"]);
+            Product::Ottla(_) => {
+                command.args(["broker", "--config"]);
             }
             Product::Kafka(jars) => {
-                let mut format = Command::new("java");
+                let mut format = Command::new(self.program());
                 format.args(["-XX:TieredStopAtLevel=1", "-cp", jars, "kafka.tools.StorageTool"]);
                 format.args(["format", "--cluster-id", "MkU3OEVBNTcwNTJENDM2Qg", "--config"]);
                 let formatted = format.arg(properties).output().expect("java");
                 assert!(formatted.status.success(), "{formatted:?}");
-                command = Command::new("java");
                 command.args(["-Xmx1g", "-Xms1g", "-XX:+UseG1GC", "-cp", jars, "kafka.Kafka"]);
             }
         }
@@ -74,47 +78,33 @@ impl Product {
 /// Dropping them kills them.
 pub struct Brokers {
     pub is_kafka: bool,
-    servers: String,
-    processes: Vec<ChildProcess>,
-    _root: tempfile::TempDir,
+    cluster: Cluster,
 }
 
 impl Brokers {
     /// Starts `count` nodes with their logs below `folder`, and creates [`TOPIC`] with a replica on each.
     pub fn start(product: &Product, count: usize, folder: &Path) -> Brokers {
         let root = tempfile::tempdir_in(folder).unwrap();
-        let ports: Vec<(u16, u16)> = (0..count).map(|_| (free_port(), free_port())).collect();
-        let voter = |(id, (_, port)): (i32, &(u16, u16))| format!("{id}@127.0.0.1:{port}");
-        let voters = (1..).zip(&ports).map(voter).collect::<Vec<String>>().join(",");
-        let spawn = |(id, (port, controller_port)): (i32, &(u16, u16))| {
-            let node = root.path().join(id.to_string());
-            let text = format!(
-                "process.roles=broker,controller\nnode.id={id}\ncontroller.quorum.voters={voters}\n\
-                 listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}\n\
-                 controller.listener.names=CONTROLLER\noffsets.topic.replication.factor={count}\n\
-                 log.retention.check.interval.ms=100\nlog.initial.task.delay.ms=0\n\
-                 log.segment.delete.delay.ms=0\nlog.cleaner.backoff.ms=100\nlog.dirs={}\n",
-                node.display()
-            );
-            let properties = node.with_extension("properties");
-            fs::write(&properties, text).unwrap();
-            ChildProcess::spawn_logged(
-                &mut product.command(&properties),
-                &node.with_extension("log"),
-            )
-        };
-        let processes = (1..).zip(&ports).map(spawn).collect();
-        let servers: Vec<String> =
-            ports.iter().map(|(port, _)| format!("127.0.0.1:{port}")).collect();
-        let is_kafka = product.is_kafka();
-        let brokers = Brokers { is_kafka, servers: servers.join(","), processes, _root: root };
+        let extra = format!(
+            "offsets.topic.replication.factor={count}\n\
+             log.retention.check.interval.ms=100\nlog.initial.task.delay.ms=0\n\
+             log.segment.delete.delay.ms=0\nlog.cleaner.backoff.ms=100"
+        );
+        let hosts = vec![Host::local(); count];
+        let mut cluster = Cluster::configure(root, product.program(), &hosts, 1, &extra);
+        // `Cluster::spawn` would turn on debug logging.
+        for node in &mut cluster.nodes {
+            let mut command = product.command(&node.config);
+            node.run(&mut command);
+        }
+        let brokers = Brokers { is_kafka: product.is_kafka(), cluster };
         brokers.create_topic(TOPIC, &RETENTION);
         brokers
     }
 
     pub fn client(&self) -> ClientConfig {
         let mut config = ClientConfig::new();
-        config.set("bootstrap.servers", &self.servers).set("log_level", "0");
+        config.set("bootstrap.servers", self.cluster.bootstrap()).set("log_level", "0");
         config.set("reconnect.backoff.max.ms", "200");
         config
     }
@@ -122,7 +112,7 @@ impl Brokers {
     /// Creates a topic of one partition, once all brokers are there.
     pub fn create_topic(&self, name: &str, configs: &[(&str, &str)]) {
         let admin: AdminClient<DefaultClientContext> = self.client().create().unwrap();
-        let count = self.processes.len();
+        let count = self.cluster.nodes.len();
         eventually_within(3 * PATIENCE, "the brokers", || {
             let metadata = admin.inner().fetch_metadata(None, Duration::from_secs(1)).ok()?;
             (metadata.brokers().len() == count).then_some(())
@@ -143,6 +133,6 @@ impl Brokers {
 
     /// The processor time of all brokers so far.
     pub fn cpu_seconds(&self) -> f64 {
-        self.processes.iter().map(|process| cpu_seconds_of(process.id())).sum()
+        self.cluster.cpu_seconds()
     }
 }

@@ -2,7 +2,8 @@
 
 - `project`: the version, the targets, and how tools are run
 - `binaries`: builds them; `contents`: lists what they are made of; `payload`: the files that go with a binary
-- `system`: deb, rpm, tar; `image`; `languages`: wheel, npm; `catalogues`: the Helm chart and Homebrew's formula; `source`
+- `system`: deb, rpm, tar; `image`, by `dockerfile`; `languages`: wheel, npm
+- `catalogues`: the Helm chart and Homebrew's formula; `source`
 - `files/`: what is copied into packages
 """
 

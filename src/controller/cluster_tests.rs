@@ -21,7 +21,7 @@ use ottla_metadata::Image;
 use ottla_metadata::features::{METADATA_VERSION, NEWEST_METADATA_LEVEL};
 use ottla_net::transport::HostPort;
 use ottla_storage::Disk;
-use ottla_types::testing::eventually;
+use ottla_types::testing::{Polling, eventually};
 use ottla_types::{DirectoryId, ErrorCode, NodeId};
 
 fn has_topic(name: &'static str) -> impl Fn(&Image) -> bool {
@@ -553,12 +553,8 @@ async fn node_of_the_previous_release_is_accepted_until_features_are_raised() {
     cluster.kill(3).await;
     cluster.builds.clear();
     cluster.start_as(3, 3).await;
-    let raised = async {
-        while !matches!(ask(&cluster).await, Ok(Reply::Done)) {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), raised).await.expect("the level to be raised");
+    let raised = async || matches!(ask(&cluster).await, Ok(Reply::Done)).then_some(());
+    Polling::every_ms(20).until("the level to be raised", raised).await;
     let is_raised = |image: &Image| image.metadata_level() == NEWEST_METADATA_LEVEL;
     cluster.all_images("the new level everywhere", is_raised).await;
 

@@ -12,7 +12,7 @@ use crate::machine::{Command, Reply, TopicRef};
 use crate::peer::message::{Origin, PeerRequest, PeerResponse, Submission};
 use crate::test_support::{Cluster, create_topic};
 use ottla_metadata::Image;
-use ottla_types::testing::{eventually, until};
+use ottla_types::testing::{Polling, eventually, until};
 use ottla_types::{DirectoryId, NodeId};
 
 fn is_fenced(id: i32) -> impl Fn(&Image) -> bool {
@@ -139,13 +139,15 @@ async fn partitioned_broker_is_fenced_once_no_witness_vouches_for_it() {
         cluster.switch.heal();
         // A witness that did not hear in time that it may vouch again does so only after the session,
         // which nothing renews here.
-        let vouched_for = async {
-            while !lost.pulse.is_vouched_for() {
-                cluster.bring_up(victim).await;
-                tokio::time::sleep(SESSION / 50).await;
+        let vouched_for = async || {
+            if lost.pulse.is_vouched_for() {
+                return Some(());
             }
+            cluster.bring_up(victim).await;
+            None
         };
-        tokio::time::timeout(SESSION * 2, vouched_for).await.expect("waited for a witness again");
+        let polling = Polling { patience: SESSION * 2, pause: SESSION / 50 };
+        polling.until("a witness again", vouched_for).await;
         drop(lost);
         cluster.stop().await;
     }

@@ -133,6 +133,12 @@ pub struct Host {
     pub enter: Vec<String>,
 }
 
+impl Host {
+    pub fn local() -> Host {
+        Host { address: "127.0.0.1".to_owned(), enter: Vec::new() }
+    }
+}
+
 /// One node of a cluster.
 pub struct Node {
     pub id: i32,
@@ -152,6 +158,12 @@ pub struct Node {
 }
 
 impl Node {
+    /// Starts `command` as this node's process.
+    pub fn run(&mut self, command: &mut Command) {
+        assert!(self.process.is_none(), "node {} is running already", self.id);
+        self.process = Some(ChildProcess::spawn_logged(command, &self.log));
+    }
+
     pub fn is_running(&self) -> bool {
         self.process.is_some()
     }
@@ -190,8 +202,7 @@ impl Cluster {
 
     /// The same, with `directories` data directories for each node.
     pub fn start_with_directories(count: usize, directories: usize, extra: &str) -> Cluster {
-        let here = Host { address: "127.0.0.1".to_owned(), enter: Vec::new() };
-        Cluster::start_on(&vec![here; count], directories, extra)
+        Cluster::start_on(&vec![Host::local(); count], directories, extra)
     }
 
     /// The same, with one node on each host.
@@ -203,8 +214,7 @@ impl Cluster {
     /// Starts three nodes that run `program`.
     #[allow(dead_code)] // not for benches
     pub fn start_program(program: &Path, extra: &str) -> Cluster {
-        let here = Host { address: "127.0.0.1".to_owned(), enter: Vec::new() };
-        Cluster::start_program_on(program, &vec![here; 3], 1, extra)
+        Cluster::start_program_on(program, &vec![Host::local(); 3], 1, extra)
     }
 
     fn start_program_on(
@@ -214,6 +224,22 @@ impl Cluster {
         extra: &str,
     ) -> Cluster {
         let root = tempfile::tempdir().expect("a temporary directory");
+        let mut cluster = Cluster::configure(root, program, hosts, directories, extra);
+        for id in 1..=hosts.len() as i32 {
+            cluster.spawn(id);
+        }
+        cluster.await_brokers(hosts.len());
+        cluster
+    }
+
+    /// Writes the properties of one node for each host into `root`, and starts none.
+    pub fn configure(
+        root: tempfile::TempDir,
+        program: &Path,
+        hosts: &[Host],
+        directories: usize,
+        extra: &str,
+    ) -> Cluster {
         let places: Vec<(&Host, u16, u16)> =
             hosts.iter().map(|host| (host, free_port(), free_port())).collect();
         let voters: Vec<String> = places
@@ -250,12 +276,7 @@ impl Cluster {
                 Node { id, host, port, directory, directories, config, program, log, process: None }
             })
             .collect();
-        let mut cluster = Cluster { nodes, root };
-        for id in 1..=hosts.len() as i32 {
-            cluster.spawn(id);
-        }
-        cluster.await_brokers(hosts.len());
-        cluster
+        Cluster { nodes, root }
     }
 
     /// Returns a copy of the cluster, whose nodes are stopped. The directories are copied as they
@@ -353,14 +374,13 @@ impl Cluster {
     /// Starts node `id`'s process.
     pub fn spawn(&mut self, id: i32) {
         let node = &mut self.nodes[id as usize - 1];
-        assert!(node.process.is_none(), "node {id} is running already");
         let enter = node.host.enter.iter().map(OsStr::new);
         let mut line = enter.chain([node.program.as_os_str()]);
         let mut command = Command::new(line.next().unwrap_or_default());
         command.args(line).arg("broker").arg("--config").arg(&node.config);
         // The refusals of idempotent producers explain what they do next.
         command.env("OTTLA_LOG", "info,openraft=off,sled=warn,ottla::log::append=debug");
-        node.process = Some(ChildProcess::spawn_logged(&mut command, &node.log));
+        node.run(&mut command);
     }
 
     /// SIGKILL.

@@ -148,16 +148,12 @@ async fn describe_log_dirs_lists_the_partitions_of_each_directory() {
     create(&connection).await;
     assert_eq!(produce(&connection, 0).await, ErrorCode::None);
     // The topic is registered before all of its logs are made.
-    let describing = async {
-        loop {
-            let all = describe(&connection, None).await;
-            if all.iter().flat_map(partitions).count() == 4 {
-                break all;
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+    let describing = async || {
+        let all = describe(&connection, None).await;
+        let count = all.iter().flat_map(partitions).count();
+        (count == 4).then_some(all)
     };
-    let all = tokio::time::timeout(PATIENCE, describing).await.expect("four logs");
+    let all = Polling::DEFAULT.until("four logs", describing).await;
     let paths: Vec<&str> = all.iter().map(|result| &*result.log_dir).collect();
     assert_eq!(paths, ["/one", "/two"]);
     assert_eq!(all.iter().map(partitions).collect::<Vec<_>>(), [[0, 2], [1, 3]]);
@@ -319,18 +315,13 @@ async fn alter_replica_log_dirs_moves_a_replica_to_the_other_disk() {
     let response = connection.call(&request("/three", vec![0])).await.unwrap();
     let error = response.results[0].partitions[0].error_code;
     assert_eq!(error, ErrorCode::LogDirNotFound.code());
-    let moved = async {
-        loop {
-            let described = describe(&connection, None).await;
-            let is_future = described[1].topics.iter().flat_map(|topic| &topic.partitions);
-            let is_over = is_future.into_iter().all(|partition| !partition.is_future_key);
-            if is_over && partitions(&described[1]) == [0, 1, 3] {
-                break;
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+    let moved = async || {
+        let described = describe(&connection, None).await;
+        let is_future = described[1].topics.iter().flat_map(|topic| &topic.partitions);
+        let is_over = is_future.into_iter().all(|partition| !partition.is_future_key);
+        (is_over && partitions(&described[1]) == [0, 1, 3]).then_some(())
     };
-    tokio::time::timeout(PATIENCE, moved).await.expect("waited for the move");
+    Polling::DEFAULT.until("the move", moved).await;
     assert_eq!(produce(&connection, 0).await, ErrorCode::None);
     node.stop().await;
     assert!(machine.seams.disk.exists(Path::new("/two/t-0")));

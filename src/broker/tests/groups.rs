@@ -28,6 +28,7 @@ use ottla_protocol::messages::offset_fetch::{
 use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use ottla_protocol::messages::sync_group::SyncGroupRequest;
 use ottla_record::{BatchBuilder, batches};
+use ottla_types::testing::Polling;
 use ottla_types::{ErrorCode, Offset, TimestampMs, TopicName};
 
 fn metadata_of(name: &str) -> MetadataRequest {
@@ -244,13 +245,14 @@ async fn join_group_goes_on_when_the_consumer_stops_waiting() {
     let group = GroupOptions::from_properties("readers", &properties).unwrap();
     let topics = Subscription::Topics([TopicName::new("orders")].into());
     let mut consumer = GroupConsumer::new(cluster, options, group, topics);
-    let joined = async {
-        while consumer.positions().is_empty() {
+    let joined = || {
+        let has_joined = !consumer.positions().is_empty();
+        if !has_joined {
             assert!(consumer.fill().now_or_never().is_none(), "there are no records");
-            tokio::time::sleep(Duration::from_millis(1)).await;
         }
+        has_joined
     };
-    tokio::time::timeout(PATIENCE, joined).await.expect("it never joined");
+    Polling::every_ms(1).within(PATIENCE).eventually("the consumer to join", joined).await;
     consumer.close().await;
     node.stop().await;
 }

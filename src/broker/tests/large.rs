@@ -28,6 +28,7 @@ use ottla_protocol::messages::offset_fetch::{
 };
 use ottla_protocol::messages::sync_group::SyncGroupRequest;
 use ottla_protocol::{Part, Request, Str};
+use ottla_types::testing::Polling;
 
 /// One partition for all groups, so that the tests know where a group's records are.
 const SETTINGS: &str = "offsets.topic.num.partitions=1\n";
@@ -149,12 +150,7 @@ async fn responses_that_are_not_read_are_kept_compressed_and_counted() {
         let bytes = queued_bytes(&node);
         assert!((1..40_000).contains(&bytes), "{api}: {bytes}");
         drop(client);
-        let freed = async {
-            while queued_bytes(&node) > 0 {
-                tokio::time::sleep(Duration::from_millis(1)).await;
-            }
-        };
-        tokio::time::timeout(Duration::from_secs(60), freed).await.expect("waited for the memory");
+        Polling::every_ms(1).eventually("the memory", || queued_bytes(&node) == 0).await;
     }
     node.stop().await;
 }

@@ -29,7 +29,7 @@ use ottla_types::share::{
     DeliveryState, SharePartitionKey, ShareStateWrite, StateBatch, StateEpoch, StoredShareState,
 };
 use ottla_types::sleepers::{PageId, SleeperLosses, SleeperSummary, SleeperWrite, StoredSleepers};
-use ottla_types::testing::eventually;
+use ottla_types::testing::{Polling, eventually};
 use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset, PartitionId, TopicId, TopicPartition};
 
 /// The longest that any step may take, even on a busy machine.
@@ -280,13 +280,14 @@ async fn read_follows_a_page_that_is_moved_and_pruned_after_its_offset_was_found
     // It is decided at once, and reads the log only when it is awaited.
     let read = StateOperation::ReadPages(LeaderEpoch(4), StateEpoch(2), vec![PageId(1)]);
     let read = local.submit(&key, read);
-    let pruned = async {
-        while log.log_start_offset() < page_end {
-            client.write(&key, &change(7)).await.unwrap();
-            tokio::time::sleep(Duration::from_millis(1)).await;
+    let pruned = async || {
+        if log.log_start_offset() >= page_end {
+            return Some(());
         }
+        client.write(&key, &change(7)).await.unwrap();
+        None
     };
-    tokio::time::timeout(PATIENCE, pruned).await.expect("waited for the pruning");
+    Polling::every_ms(1).until("the pruning", pruned).await;
     assert_eq!(read.await, Ok(StateResponse::Pages(vec![page(1, 5, 2)])));
     local.stop().await;
     drop((log, client, local));

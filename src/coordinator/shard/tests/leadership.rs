@@ -14,6 +14,7 @@ use ottla_record::{BatchBuilder, EndTransactionMarker};
 use ottla_storage::{Offload, OpenMode};
 use ottla_topic_config::TopicConfig;
 use ottla_types::random::SeededRandom;
+use ottla_types::testing::Polling;
 use ottla_types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Random, TimestampMs};
 
 async fn add_committed(world: &World, amount: i64) {
@@ -137,9 +138,7 @@ async fn machine_receives_loaded_and_metadata_changed_commands() {
     assert!(machine.was_loaded);
     assert_eq!(machine.topics_seen, 1);
     world.create("orders", 1, &[1, 2]);
-    while world.machine().topics_seen != 2 {
-        tokio::time::sleep(Duration::from_millis(1)).await;
-    }
+    Polling::every_ms(1).eventually("the second topic", || world.machine().topics_seen == 2).await;
     world.stop().await;
 }
 
@@ -246,18 +245,16 @@ async fn replaying_the_records_alone_gives_the_same_state() {
 async fn submit_to_all_collects_responses_from_the_shards_that_the_broker_leads() {
     let world = World::start(3, &[1]).await;
     let all = || all_responses(world.coordinator.submit_to_all(Command::Get));
-    while all().await != Ok(vec![0, 0, 0]) {
-        tokio::time::sleep(Duration::from_millis(1)).await;
-    }
+    let until_led = async |count: usize| {
+        let respond = async || (all().await == Ok(vec![0; count])).then_some(());
+        Polling::every_ms(1).until(&format!("{count} shards to respond"), respond).await;
+    };
+    until_led(3).await;
     world.elect(2, &[1, 2]);
     world.until_response("nothing", |response| response.is_ok()).await;
-    while all().await != Ok(vec![0, 0]) {
-        tokio::time::sleep(Duration::from_millis(1)).await;
-    }
+    until_led(2).await;
     world.elect(1, &[1]);
-    while all().await != Ok(vec![0, 0, 0]) {
-        tokio::time::sleep(Duration::from_millis(1)).await;
-    }
+    until_led(3).await;
     assert_eq!(world.coordinator.partition_for("a").map(|it| it.0), Some(97 % 3));
     assert!(world.image().topic(TOPIC).is_some());
     world.coordinator.stop().await;
