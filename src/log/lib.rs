@@ -23,6 +23,7 @@
 //! - `replace`: puts one new file in the place of segments, safely across crashes
 //! - `directory`: a data directory: opening, recovery, free disk space; `shared`: the state that
 //!   its logs share; `catalog_gate`: their way into the catalog
+//! - `side_files`: writes the small files beside the segments
 //! - `log_ends`: keeps the logs' ends in the machine's memory, so that a rollback is noticed
 //! - `together`: does work once that many callers request at the same time
 //! - [`inspect`]: reads files without opening their directory
@@ -47,6 +48,7 @@ mod read;
 mod replace;
 mod segment;
 mod shared;
+mod side_files;
 mod stored;
 pub mod takeover;
 #[cfg(any(test, feature = "testing"))]

@@ -174,19 +174,10 @@ impl Log {
         removed: RemovedTombstones,
     ) -> Result<(), StorageError> {
         self.check_open()?;
-        let path = self.path.join(REMOVED_FILE);
         let content = to_checked_bytes(&RemovedFile {
             removed: removed.to_field(),
             is_mixed: removed.is_mixed,
         });
-        let write = || {
-            self.shared.disk.write_atomic(&path, &content).map_err(StorageError::io("write", &path))
-        };
-        let written = match write() {
-            // That frees the reserve. A new leader may need it.
-            Err(StorageError::DiskFull(_)) if self.shared.note_refusal() => write(),
-            written => written,
-        };
-        written.map_err(|error| self.poison_unless_full(error))
+        self.write_side_file(REMOVED_FILE, &content)
     }
 }

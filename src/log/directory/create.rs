@@ -15,6 +15,7 @@ use crate::known::producers::{Forgotten, Producers};
 use crate::partition_log::{Log, LogParts};
 use crate::segment::Segment;
 use crate::stored;
+use crate::trim::start_file::StartFile;
 use ottla_storage::{CatalogError, OffloadError};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{Offset, TopicId, TopicPartition};
@@ -122,6 +123,7 @@ impl LogDirectory {
             disk.create_dir(&path).map_err(StorageError::io("make", &path))?;
         }
         write_partition_metadata(disk, &path, topic_id)?;
+        StartFile::create(disk, &path)?;
         let segment = Arc::new(Segment::open(&self.shared.disk, &path, Offset::ZERO)?);
         if self.shared.preallocates(&config) {
             segment.allocate(config.segment_bytes);

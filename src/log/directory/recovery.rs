@@ -27,8 +27,8 @@ use crate::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX, Segment, base_offset_of};
 use crate::shared::{DirectoryShared, warn_of_damaged};
 use crate::stored::format::SegmentEntry;
 use crate::stored::{self, StoredLog};
-use crate::tiered::start_file::{START_FILE, StartFile};
 use crate::trim::rewind::LogFiles;
+use crate::trim::start_file::{START_FILE, StartFile};
 use ottla_types::{Offset, ProducerId, TimestampMs, TopicIdPartition, TopicPartition};
 
 /// Opens an existing log.
@@ -83,6 +83,8 @@ struct Recovery<'a> {
     /// The offset at which the log was cut, and the number of bytes that this removed.
     cut_at: Offset,
     cut_bytes: u64,
+    /// The end that the log is known to have had.
+    reached: Offset,
     /// The time of all incidents, and in the names of the files that are set aside with them.
     began: TimestampMs,
 }
@@ -133,6 +135,7 @@ impl<'a> Recovery<'a> {
             incidents: Incidents::from_stored(std::mem::take(&mut stored.incidents)),
             cut_at: Offset(progress.recovery_point),
             cut_bytes: 0,
+            reached: Offset(progress.recovery_point),
             began: shared.clock.wall(),
             stored,
         }
@@ -143,6 +146,7 @@ impl<'a> Recovery<'a> {
         let bases = self.list()?;
         if self.summary.rebuilt {
             self.derive_starts(bases.first().copied().unwrap_or(Offset::ZERO));
+            self.check_first_segment(&bases)?;
         }
         let bases = self.without_strangers(bases)?;
         let last_stored = self.stored.segments.last_key_value().map(|(&base, _)| base);
@@ -185,7 +189,12 @@ impl<'a> Recovery<'a> {
     fn derive_starts(&mut self, first_base: Offset) {
         (self.log_start, self.local_start) = match &self.start_file {
             None => (first_base, first_base),
-            Some(Some(file)) => (file.starts.log, file.starts.local.max(first_base)),
+            Some(Some(file)) if file.starts.has_remote() => (file.starts.log, file.starts.local),
+            Some(Some(file)) => {
+                // Earlier segments stay: somebody may have put them back.
+                let start = file.starts.local.min(first_base);
+                (start, start)
+            }
             Some(None) => {
                 // A leader deletes the remote records below its log start, so in doubt that is low.
                 tracing::error!(log = %self.name, "the catalog is lost and {START_FILE} is corrupt: the log starts at 0, and the leader epochs of its remote records are unknown");
@@ -194,6 +203,26 @@ impl<'a> Recovery<'a> {
         };
         let known = self.remote_epochs().iter().chain(self.tail.epochs.entries());
         self.tail.epochs = EpochHistory::from_entries(known.copied());
+    }
+
+    /// Cuts a log that the catalog does not know and whose first segments are missing, just as if the catalog listed them.
+    fn check_first_segment(&mut self, bases: &[Offset]) -> Result<(), StorageError> {
+        let Some(&last) = bases.last().filter(|_| bases[0] > self.local_start) else {
+            return Ok(());
+        };
+        ottla_types::reached!("log: recovery misses the catalog and the first segment");
+        // If all replicas are like this, the one that reached furthest is elected.
+        let last = Segment::open(&self.shared.disk, &self.path, last)?;
+        let file_bytes = last.file_bytes()?;
+        loop {
+            match check_batch(&last, file_bytes, None) {
+                Ok(batch) => last.publish(&batch.header),
+                Err(NoBatch::Unreadable(error)) => return Err(error),
+                Err(NoBatch::Torn(_) | NoBatch::Damaged(_)) => break,
+            }
+        }
+        self.reached = last.next_offset();
+        self.cut_at_missing(self.local_start)
     }
 
     fn remote_epochs(&self) -> &[EpochStart] {
@@ -211,7 +240,10 @@ impl<'a> Recovery<'a> {
                 warn_of_damaged(&self.path.join(&entry.name));
                 self.outdated.extend(OutdatedFile::of(self.path.join(&entry.name)));
             } else if entry.name == START_FILE {
-                self.start_file = Some(StartFile::read(&**disk, &self.path)?);
+                let read = StartFile::read(&**disk, &self.path);
+                // With a catalog, an unreadable file is simply written again.
+                self.start_file =
+                    Some(if self.summary.rebuilt { read? } else { read.ok().flatten() });
             } else if entry.name == REMOVED_FILE {
                 self.removed = Some(RemovedTombstones::read(self.shared, &self.path)?);
             } else if entry.name == STAND_IN {
@@ -289,8 +321,7 @@ impl<'a> Recovery<'a> {
             return Ok(());
         }
         let log_end = self.log_end();
-        let was_durable = self.summary.lost_below_recovery_point || log_end < self.recovery_point;
-        if was_durable && !self.summary.rebuilt {
+        if self.summary.lost_below_recovery_point || log_end < self.recovery_point {
             tracing::error!(log = %self.name, at = %log_end, %reason, "the log is corrupt: the rest is truncated");
             self.damage.lost()?;
         } else {
@@ -509,7 +540,7 @@ impl<'a> Recovery<'a> {
         opened.ends.durable_epoch.store(durable_epoch, Ordering::Release);
         opened.writer.lock().outdated = self.outdated;
         forget_what_is_gone(&opened, &self.stored.segments, &self.stored.aborted)?;
-        correct_start_file(&opened, self.start_file)?;
+        opened.correct_start_file(self.start_file)?;
         Ok(opened)
     }
 
@@ -525,7 +556,7 @@ impl<'a> Recovery<'a> {
             true => IncidentKind::Lost,
             false => IncidentKind::Cut,
         };
-        let to = self.recovery_point.max(self.cut_at);
+        let to = self.reached.max(self.cut_at);
         if let Some(reason) = self.summary.truncated.clone() {
             self.note(kind, self.cut_at, to, self.cut_bytes, reason);
         } else if self.summary.lost_below_recovery_point {
@@ -557,21 +588,6 @@ impl<'a> Recovery<'a> {
             ReadError::Io { path, source } => StorageError::Io { action: "read", path, source },
             other => StorageError::Poisoned(other.to_string()),
         })
-    }
-}
-
-/// Makes the start file agree with the log: a crash may have come between it and the catalog, or it was damaged.
-fn correct_start_file(log: &Log, found: Option<Option<StartFile>>) -> Result<(), StorageError> {
-    if found == log.starts().has_remote().then(|| Some(log.start_file())) {
-        return Ok(());
-    }
-    match log.update_start_file() {
-        // The log must open, so that retention can make room. That writes the file too.
-        Err(error @ StorageError::DiskFull(_)) => {
-            tracing::warn!(log = %log.topic_partition(), %error, "{START_FILE} is out of date");
-            Ok(())
-        }
-        updated => updated,
     }
 }
 

@@ -16,6 +16,7 @@ use crate::partition_log::{Log, Starts};
 use crate::segment::base_offset_of;
 use crate::shared::damaged_ending;
 use crate::stored::StoredLog;
+use crate::trim::start_file::StartFile;
 use ottla_storage::offload;
 use ottla_topic_config::TopicConfig;
 use ottla_types::Offset;
@@ -59,10 +60,10 @@ impl LogDirectory {
             }
         }
         let Some(local) = first_base else { return Ok(empty) };
-        if is_tiered || empty.starts().has_remote() {
-            let starts = Starts { log: empty.log_start_offset(), local };
-            empty.prepare_start_file(starts, || empty.epochs.read().clone())?;
-        }
+        let keeps_start = is_tiered || empty.starts().has_remote();
+        let log = if keeps_start { empty.log_start_offset() } else { local };
+        let start_file = StartFile::new(Starts { log, local }, local, &empty.epochs.read());
+        empty.write_start_file(&start_file)?;
         let _none_is_made = self.shared.making.lock();
         self.forget(std::slice::from_ref(name))?;
         let active = empty.active();

@@ -153,15 +153,12 @@ impl Log {
         self.set_transactions(transactions);
         *self.epochs.write() = source.epochs.read().clone();
         self.ends.durable_epoch.store(-1, Ordering::Release);
-        let (had_remote, starts) = (self.starts().has_remote(), source.starts());
+        let starts = source.starts();
         // A crash leaves a future log, whose starts mean nothing.
         self.aim_at(starts);
         self.publish_starts(starts);
         self.settle(&mut writer, |_| {})?;
-        if had_remote || starts.has_remote() {
-            self.update_start_file()?;
-        }
-        Ok(())
+        Ok(self.write_start_file(&self.start_file())?)
     }
 
     /// Notes that the copying from this log was given up.

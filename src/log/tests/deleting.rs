@@ -140,7 +140,7 @@ fn existing_directory_of_a_new_logs_name_is_set_aside() {
     let fresh = directory.create(&orders(), NEW_TOPIC_ID, TopicConfig::default()).unwrap();
     is_new_and_holds(&fresh, 0, "set aside");
     assert_eq!(directory.strays().unwrap().len(), 1);
-    assert_eq!(world.environment().disk.list(fresh.path()).unwrap().len(), 2, "its own files only");
+    assert_eq!(world.environment().disk.list(fresh.path()).unwrap().len(), 3, "its own files only");
 }
 
 #[test]

@@ -22,6 +22,7 @@
 //! - `verifying`: each kind of damage at each place is found, and nothing else
 //! - `mending`: a copy with what is missing, while everything around fails
 //! - `restarting`: crashes, recovery, markers
+//! - `lost_start`: where a log starts without its catalog
 //! - `stand_ins`: logs whose folders are gone
 //! - `slow_disk`: appends and cached reads wait for no sync and no read of the disk
 //! - `races`: what other threads see and do while a change waits for the disk
@@ -45,6 +46,7 @@ mod failing;
 mod few_files;
 mod flushing;
 mod forgetting;
+mod lost_start;
 mod mending;
 mod mirroring;
 mod model;

@@ -10,8 +10,8 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 
 use super::world::*;
-use crate::tiered::start_file::START_FILE;
 use crate::to_kafka::Staging;
+use crate::trim::start_file::{START_FILE, StartFile};
 use crate::{
     AppendOrigin, Backlog, FoundByTime, Log, LogDirectory, ProducerSnapshot, ReadError, ReadMode,
     RemoteChunk, RemoteReads, RemoteStart, TruncateError,
@@ -196,7 +196,8 @@ fn retention_leaves_the_log_start_to_the_leader_until_tiering_is_switched_off() 
     assert_eq!(log.tiered_end(), None);
     assert_eq!(log.delete_old_segments_blocking(LATER).unwrap(), 0);
     assert_eq!((ends(&log), epochs(&log)), ((LOCAL, LOCAL, END), vec![(2, 60), (3, 90)]));
-    assert!(!world.disk.exists(&log.path().join(START_FILE)));
+    let file = StartFile::read(&*world.disk, log.path()).unwrap();
+    assert_eq!(file, Some(StartFile::at(log.first_base_offset())));
 }
 
 #[test]
@@ -373,7 +374,8 @@ fn interrupt(change: &Change, nth: u64, seed: u64, is_lost: bool) -> bool {
     let after = if seed == 0 { world.kill() } else { world.crash(seed) };
     if is_done {
         assert_eq!((ends(&log), &remote_epochs(&log)[..]), (change.2, change.3), "{case}");
-        assert_eq!(after.disk.exists(&log.path().join(START_FILE)), !change.3.is_empty(), "{case}");
+        let file = StartFile::read(&*after.disk, log.path()).unwrap();
+        assert_eq!(file, Some(log.start_file()), "{case}");
     }
     let (_directory, log) = reopen(&after, is_lost);
     check_recovered(&log, before, change, is_done, &case);

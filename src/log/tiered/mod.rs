@@ -4,7 +4,6 @@
 //! - `reads`: the interface through which remote records are read; `chunks`: uses it
 //! - `attached`: what the broker tells an open log about remote storage
 //! - `backlog`: measures what is still to be uploaded
-//! - `start_file`: keeps the log start and the old epochs in case the catalog is lost
 //! - `restore`: begins a follower's log behind the remote records
 
 pub(crate) mod attached;
@@ -12,4 +11,3 @@ pub(crate) mod backlog;
 mod chunks;
 pub(crate) mod reads;
 pub(crate) mod restore;
-pub(crate) mod start_file;

@@ -11,6 +11,7 @@ use crate::known::transactions::Transactions;
 use crate::partition_log::{Log, Starts, Trimming, Writer};
 use crate::segment::Segment;
 use crate::stored;
+use crate::trim::start_file::StartFile;
 use ottla_storage::offload;
 use ottla_types::Offset;
 
@@ -87,20 +88,22 @@ impl Log {
         writer: &mut Writer,
         beginning: Beginning,
     ) -> Result<(), TruncateError> {
-        let (before, starts) = (self.starts(), beginning.starts);
+        let before = self.start_file();
+        let after = StartFile::new(beginning.starts, beginning.next_offset, &beginning.epochs);
         let nobody = Producers::default();
         let producers = beginning.producers.as_ref().unwrap_or(&nobody);
         self.store_earlier_producers(beginning.next_offset, producers.states())?;
-        // On the way back, the old file has the epochs of all that lies below the old segments: it goes after them.
-        let goes_back = before.has_remote() && starts.local < before.local;
-        if !goes_back {
-            self.prepare_start_file(starts, || beginning.epochs.clone())?;
+        // On the way back, the old file describes the old segments: it goes after them. But no remote record may lack one.
+        let gets_remote = after.starts.has_remote() && !before.starts.has_remote();
+        let goes_back = after.starts.local < before.starts.local && !gets_remote;
+        if !goes_back && after != before {
+            self.write_start_file(&after)?;
         }
         let replace = || {
             self.page_in_aborted(trimming)?;
             self.replace_by_nothing(writer, beginning)?;
             if goes_back {
-                self.update_start_file()?;
+                self.write_start_file(&after)?;
             }
             Ok(())
         };

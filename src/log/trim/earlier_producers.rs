@@ -146,32 +146,20 @@ impl Log {
         base: Offset,
         states: &ProducerStates,
     ) -> Result<(), StorageError> {
-        let (disk, path) = (&self.shared.disk, self.path.join(PRODUCERS_FILE));
         if !states.is_empty() {
             let producers = states
                 .iter()
                 .map(|(id, it)| ObjectProducer { producer_id: id.0, state: producer_entry(it) });
             let file = EarlierProducers { base_offset: base.0, producers: producers.collect() };
-            let bytes = to_checked_bytes(&file);
-            let write =
-                || disk.write_atomic(&path, &bytes).map_err(StorageError::io("write", &path));
-            let written = match write() {
-                Err(StorageError::DiskFull(_)) if self.shared.note_refusal() => write(),
-                written => written,
-            };
-            match written {
+            match self.write_side_file(PRODUCERS_FILE, &to_checked_bytes(&file)) {
                 // Removing segments is what makes room. The catalog still has the producers.
                 Err(error @ StorageError::DiskFull(_)) => {
                     ottla_types::reached!("log: a full disk cannot store earlier producers");
                     tracing::warn!(log = %self.topic_partition, %error, "{PRODUCERS_FILE} cannot be written");
                 }
-                written => return written.map_err(|error| self.poison_unless_full(error)),
+                written => return written,
             }
         }
-        if !disk.exists(&path) {
-            return Ok(());
-        }
-        let removed = disk.remove_file(&path).map_err(StorageError::io("remove", &path));
-        removed.and_then(|()| self.sync_directory()).map_err(|error| self.poison_unless_full(error))
+        self.remove_side_file(PRODUCERS_FILE)
     }
 }

@@ -8,6 +8,7 @@ use crate::error::{StorageError, TruncateError};
 use crate::partition_log::{Log, Starts, Trimming};
 use crate::segment::Segment;
 use crate::stored;
+use crate::trim::start_file::StartFile;
 use ottla_storage::offload;
 use ottla_types::Offset;
 
@@ -69,11 +70,14 @@ impl Log {
         }
         let mut removed = self.sealed_segments();
         removed.truncate(removed.partition_point(|segment| segment.next_offset() <= offset));
+        let base = self.segments.load()[removed.len()].base_offset();
         if !removed.is_empty() {
-            let base = self.segments.load()[removed.len()].base_offset();
             self.store_earlier_producers(base, &self.producers_below(base))?;
         }
-        self.prepare_start_file(starts, || self.epochs.read().clone())?;
+        let start_file = StartFile::new(starts, base, &self.epochs.read());
+        if start_file != self.start_file() {
+            self.write_start_file(&start_file)?;
+        }
         self.store_starts(starts, &removed)?;
         {
             let mut writer = self.writer.lock();

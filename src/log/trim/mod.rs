@@ -5,6 +5,7 @@
 //! - `outdated`: keeps a log that is copied again, until the copy is complete
 //! - `rewind`: finds the producers and transactions at the new end
 //! - `log_start`: moves the starts forward; `earlier_producers`: keeps the producers of the segments that go
+//! - `start_file`: keeps the starts and the old epochs in case the catalog is lost
 //! - `retention`: removes old segments, and forgets producers that fell silent
 //!
 //! # Retention and DeleteRecords
@@ -34,4 +35,5 @@ mod outdated;
 pub(crate) mod retention;
 pub(crate) mod rewind;
 mod set_aside;
+pub(crate) mod start_file;
 pub(crate) mod truncate;

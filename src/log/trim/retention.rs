@@ -55,7 +55,9 @@ impl Log {
             };
             removed += self.remove_oldest(&trimming, &limits, now, Starts::at)?;
         }
-        Ok(removed + self.remove_local_copies(&trimming, now)?)
+        removed += self.remove_local_copies(&trimming, now)?;
+        self.restore_start_file(&trimming)?;
+        Ok(removed)
     }
 
     /// Applies local retention alone, which loses no record. Returns the number of removed segments.

@@ -491,7 +491,7 @@ impl LeaderState {
         counted.map(|(_, progress)| progress.log_start()).fold(log_start, Offset::min)
     }
 
-    pub(crate) fn may_be_elected(&self, node: NodeId) -> bool {
+    fn may_be_elected(&self, node: NodeId) -> bool {
         self.isr.maximal_contains(node)
             || self.elr.contains(&node)
             || self.last_in_sync.contains(&node)

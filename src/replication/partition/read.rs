@@ -274,7 +274,6 @@ impl Partition {
         self.check_role(wanted.current_leader_epoch, reader)?;
         let of_records = self.check_fingerprint(wanted, reader)?;
         let diverging = self.check_position(wanted)?.or(of_records);
-        let diverging = diverging.or_else(|| self.lost_start(wanted, reader));
         let nothing = Records::none(wanted.fetch_offset);
         if diverging.is_some() {
             let bounds = self.bounds(wanted, reader, false)?;
@@ -295,7 +294,8 @@ impl Partition {
             *self.last_repair_read.lock() = Some(self.node.clock.monotonic());
         }
         let offsets = wanted.fetch_offset..bounds.limit;
-        let removed_tombstones = self.removed_tombstones_for(reader);
+        let copies_log = matches!(reader, Reader::Follower { .. }) || reader.is_repair();
+        let removed_before = copies_log.then(|| self.log().removed_tombstones());
         let records = match Records::read(&self.log(), mode, offsets, reader.batches(), limits) {
             Ok(records) => records,
             Err(ReadError::WouldBlock) => return Ok(None),
@@ -315,41 +315,19 @@ impl Partition {
         if removed.is_mixed && wanted.fetch_offset < removed.end {
             return Err(ErrorCode::KafkaStorageError);
         }
-        if self.removed_tombstones_for(reader) != removed_tombstones {
+        if removed_before.is_some_and(|before| before != removed) {
             // Compaction has replaced segments during the read.
             return Ok(Some(self.fetched(wanted, reader, &bounds, nothing, None)));
         }
         let fetched = self.fetched(wanted, reader, &bounds, records, None);
+        let removed_tombstones = removed_before.unwrap_or_default();
         Ok(Some(FetchedPartition { removed_tombstones, ..fetched }))
-    }
-
-    /// Nothing moves the start of a log that is only compacted. So a follower with a later one has lost its first segments and
-    /// its catalog. It has to begin anew: as a leader it would make the others delete those records (rule `deletion`).
-    fn lost_start(&self, wanted: &FetchPartition, reader: &Reader) -> Option<EpochEnd> {
-        let Reader::Follower { node, .. } = reader else { return None };
-        let log = (wanted.log_start_offset > Offset::ZERO).then(|| self.log())?;
-        let is_lost = log.log_start_offset() == Offset::ZERO
-            && log.config().cleanup_compact
-            && !log.config().cleanup_delete
-            && log.mirrored().is_none()
-            && self.with_leader(|leader, _| leader.may_be_elected(*node)) == Ok(false);
-        is_lost.then(|| EpochEnd {
-            epoch: wanted.last_fetched_epoch.max(LeaderEpoch(0)),
-            end_offset: Offset::ZERO,
-        })
     }
 
     /// True if another replica is being repaired from this one. That begins again whenever tombstones are removed here.
     pub fn is_source_of_repair(&self) -> bool {
         let last = *self.last_repair_read.lock();
         last.is_some_and(|last| self.node.clock.monotonic().since(last) < REPAIR_PAUSE)
-    }
-
-    fn removed_tombstones_for(&self, reader: &Reader) -> RemovedTombstones {
-        match reader {
-            Reader::Consumer { .. } if !reader.is_repair() => RemovedTombstones::default(),
-            Reader::Consumer { .. } | Reader::Follower { .. } => self.log().removed_tombstones(),
-        }
     }
 
     /// Only a leader reads from remote storage, and only for consumers.

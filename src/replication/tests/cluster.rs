@@ -441,6 +441,11 @@ impl Cluster {
         machine.second_catalog = Arc::new(machine.second_catalog.kill());
     }
 
+    /// Takes the catalog of a node that is down.
+    pub(super) fn lose_catalog(&mut self, node: i32) {
+        self.machines.get_mut(&NodeId(node)).unwrap().catalog = Arc::new(MemoryCatalog::new());
+    }
+
     /// Fences a node without publishing it.
     pub(super) fn fence(&self, node: i32) {
         let known = self.controller.image.lock().broker(NodeId(node)).unwrap().clone();

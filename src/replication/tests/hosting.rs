@@ -115,15 +115,47 @@ async fn stray_log_is_removed_only_if_the_metadata_shows_its_deletion_or_move() 
 
 #[tokio::test]
 async fn only_replica_keeps_the_segments_behind_a_missing_first_one() {
-    remove_first_segment_of_only_replica(false).await;
+    for loses_catalog in [false, true] {
+        remove_first_segment_of_only_replica(false, loses_catalog).await;
+    }
 }
 
 #[tokio::test]
 async fn tiered_replica_keeps_its_log_start_when_its_first_segment_is_missing() {
-    remove_first_segment_of_only_replica(true).await;
+    for loses_catalog in [false, true] {
+        remove_first_segment_of_only_replica(true, loses_catalog).await;
+    }
 }
 
-async fn remove_first_segment_of_only_replica(is_tiered: bool) {
+#[tokio::test]
+async fn rule_deletion_lost_segments_and_catalog_do_not_pass_for_retention() {
+    for deleted in [0, 1] {
+        let config = TopicConfig { segment_bytes: 2_000, ..settings(1) };
+        let mut cluster = Cluster::start(2, config).await;
+        cluster.create("orders", &[1, 2]);
+        cluster.until_leading(1).await;
+        while cluster.log_on(1).segment_count() < 4 {
+            cluster.produce(1, 3, -1).await.unwrap();
+        }
+        cluster.until_same(&[1, 2]).await;
+        let first = cluster.log_on(2).sealed_segments().remove(deleted);
+        let (start, path) = (first.base_offset(), first.path().to_owned());
+        for node in [1, 2] {
+            cluster.log_on(node).advance_log_start(start).await.unwrap();
+        }
+        cluster.kill(2).await;
+        cluster.change(Some(1), &[1]);
+        cluster.publish();
+        cluster.machine(2).disk.remove_file(&path).unwrap();
+        cluster.lose_catalog(2);
+        cluster.run(2).await;
+        eventually("node 2 to be in sync", || cluster.isr().len() == 2).await;
+        assert_eq!(cluster.log_on(2).log_start_offset(), start);
+        cluster.until_same(&[1, 2]).await;
+    }
+}
+
+async fn remove_first_segment_of_only_replica(is_tiered: bool, loses_catalog: bool) {
     let mut cluster = Cluster::start(1, TopicConfig { segment_bytes: 2_000, ..settings(1) }).await;
     cluster.create("orders", &[1]);
     cluster.until_leading(1).await;
@@ -134,6 +166,9 @@ async fn remove_first_segment_of_only_replica(is_tiered: bool) {
     cluster.node(1).directory.checkpoint().await.unwrap();
     cluster.kill(1).await;
     cluster.machine(1).disk.remove_file(&folder.join("00000000000000000000.log")).unwrap();
+    if loses_catalog {
+        cluster.lose_catalog(1);
+    }
     cluster.configure("remote.storage.enable", &is_tiered.to_string());
     for _ in 0..2 {
         cluster.run(1).await;

@@ -116,22 +116,6 @@ async fn follower_gets_back_what_it_compacted_for_records_that_an_unclean_electi
 }
 
 #[tokio::test]
-async fn rule_deletion_follower_that_lost_the_start_of_a_compacted_log_copies_it_again() {
-    let mut cluster = with_a_follower_that_is_away().await;
-    cluster.run(2).await;
-    cluster.until_same(&[1, 2]).await;
-    eventually("node 2 to be in sync", || cluster.isr().len() == 2).await;
-    // A rebuilt catalog takes the first segment that is left for the start.
-    cluster.log_on(2).advance_log_start(Offset(1)).await.unwrap();
-    send_away(&mut cluster).await;
-    write(&cluster, "other", Some(b"1"));
-    cluster.until_same(&[1]).await;
-    cluster.run(2).await;
-    eventually("node 2 to be in sync again", || cluster.isr().len() == 2).await;
-    assert_eq!(offsets_on(&cluster, 2), [0, 1, 2, 3]);
-}
-
-#[tokio::test]
 async fn rule_tombstones_half_repaired_log_serves_nothing_below_them() {
     let cluster = with_a_follower_that_is_away().await;
     compact(&cluster).await;

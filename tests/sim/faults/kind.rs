@@ -34,7 +34,7 @@ pub enum Kind {
     DisksReplaced(i32),
     /// The machine comes back with a snapshot of its disks from early in the run.
     DisksRestored(i32),
-    /// The machine comes back without its catalog, or some files of a partition. The random number selects them.
+    /// The machine comes back without its catalog, some files of a partition, or both. The random number selects them.
     FilesLost(i32, u64),
     /// A bit flips in a sealed segment. The random number selects it.
     Rotten(i32, u64),

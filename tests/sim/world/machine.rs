@@ -250,13 +250,17 @@ impl Machine {
         (state.disk, state.catalogs) = (snapshot.disk.crash(self.seed), snapshot.catalogs);
     }
 
-    /// Takes the catalog, or some of a partition's files, while nothing runs. `chosen` selects what. Returns what has happened.
+    /// Takes the catalog, some of a partition's files, or both, while nothing runs. `chosen` selects what. Returns what has happened.
     pub fn lose_files(&self, chosen: u64) -> io::Result<String> {
         let mut state = self.state.lock();
         state.has_lost_files = true;
         match lost_files::take(&state.disk, chosen)? {
             Some((folder, what)) => {
                 state.damaged_folders.push(folder);
+                if mix(mix(chosen)).is_multiple_of(2) {
+                    state.catalogs.clear();
+                    return Ok(format!("{what}, and the catalog is gone"));
+                }
                 Ok(what)
             }
             None if mix(chosen).is_multiple_of(2) => {

@@ -1,0 +1,30 @@
+//! Writes and removes the small files beside a log's segments, which outlive the catalog. A lack of room or of open files
+//! does not poison the log.
+
+use std::io;
+
+use crate::error::StorageError;
+use crate::partition_log::Log;
+
+impl Log {
+    /// Replaces the file, durably. It may use the disk's reserve: retention and compaction wait for it. Blocks.
+    pub(crate) fn write_side_file(&self, name: &str, content: &[u8]) -> Result<(), StorageError> {
+        let (disk, path) = (&self.shared.disk, self.path.join(name));
+        let write = || disk.write_atomic(&path, content).map_err(StorageError::io("write", &path));
+        let written = match write() {
+            Err(StorageError::DiskFull(_)) if self.shared.note_refusal() => write(),
+            written => written,
+        };
+        written.map_err(|error| self.poison_unless_full(error))
+    }
+
+    /// Removes the file, durably, if it exists. Blocks.
+    pub(crate) fn remove_side_file(&self, name: &str) -> Result<(), StorageError> {
+        let path = self.path.join(name);
+        let removed = match self.shared.disk.remove_file(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            removed => removed.map_err(StorageError::io("remove", &path)),
+        };
+        removed.and_then(|()| self.sync_directory()).map_err(|error| self.poison_unless_full(error))
+    }
+}

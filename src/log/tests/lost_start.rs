@@ -1,0 +1,86 @@
+//! Where a log starts after the loss of its catalog.
+
+use std::sync::Arc;
+
+use super::world::*;
+use crate::trim::start_file::START_FILE;
+use crate::{AppendOrigin, Log, LogDirectory};
+use ottla_storage::{Disk, MemoryCatalog};
+use ottla_types::{LeaderEpoch, Offset};
+
+/// A log of five segments, after retention has removed one.
+fn retained(world: &World) -> (Arc<LogDirectory>, Arc<Log>) {
+    let (directory, log) = one_log(world);
+    log.set_config(small_segments());
+    while log.segment_count() < 6 {
+        log.append_as_leader(batch(3), LeaderEpoch(1), AppendOrigin::Client).unwrap();
+    }
+    directory.checkpoint_blocking().unwrap();
+    assert!(delete_first_segment(&log));
+    (directory, log)
+}
+
+fn delete_first_segment(log: &Log) -> bool {
+    log.advance_log_start_blocking(log.sealed_segments()[0].next_offset()).is_ok()
+}
+
+fn rebuilt(world: &World) -> Arc<Log> {
+    let environment = world.environment_with_damaged_catalog();
+    LogDirectory::open(World::options(), environment).unwrap().log(&orders()).unwrap()
+}
+
+#[test]
+fn missing_first_segment_is_noticed_also_in_a_log_that_an_older_release_wrote() {
+    for is_upgraded in [false, true] {
+        let world = World::new();
+        let (_directory, log) = retained(&world);
+        let after = world.kill();
+        if is_upgraded {
+            after.disk.remove_file(&log.path().join(START_FILE)).unwrap();
+            let directory = after.open();
+            let upgraded = directory.log(&orders()).unwrap();
+            assert_eq!(upgraded.delete_old_segments_blocking(START).unwrap(), 0);
+        }
+        after.disk.remove_file(log.sealed_segments()[0].path()).unwrap();
+        let (found, start) = (rebuilt(&after.kill()), log.log_start_offset());
+        assert_eq!((found.log_start_offset(), found.log_end_offset()), (start, start));
+        assert_eq!(found.salvageable_end(), Some(log.log_end_offset()));
+    }
+}
+
+#[test]
+fn segment_that_was_put_back_stays() {
+    let world = World::new();
+    let (_directory, log) = retained(&world);
+    let (start, path) = (log.log_start_offset(), log.sealed_segments()[0].path().to_owned());
+    let saved = world.disk.read(&path).unwrap();
+    assert!(delete_first_segment(&log));
+    let after = world.kill();
+    after.disk.write_atomic(&path, &saved).unwrap();
+    let found = rebuilt(&after);
+    assert_eq!((found.log_start_offset(), found.log_end_offset()), (start, log.log_end_offset()));
+}
+
+#[test]
+fn interrupted_move_of_the_start_does_not_pass_for_a_loss() {
+    let changes: [fn(&Log) -> bool; 3] = [
+        delete_first_segment,
+        |log| log.truncate_fully_and_start_at_blocking(Offset(1)).is_ok(),
+        |log| log.truncate_fully_and_start_at_blocking(Offset(9_000)).is_ok(),
+    ];
+    for (index, change) in changes.into_iter().enumerate() {
+        for nth in 1.. {
+            let mut world = World::new();
+            world.catalog = Arc::new(MemoryCatalog::new().on(&world.disk));
+            let (_directory, log) = retained(&world);
+            world.disk.fail_from(nth);
+            let is_done = change(&log);
+            let found = rebuilt(&world.kill());
+            assert_eq!(found.recovery().truncated, None, "change {index}, call {nth}");
+            if is_done {
+                assert_eq!(found.log_start_offset(), log.log_start_offset());
+                break;
+            }
+        }
+    }
+}
