@@ -49,6 +49,15 @@ fn missing_first_segment_is_noticed_also_in_a_log_that_an_older_release_wrote() 
 }
 
 #[test]
+fn start_file_that_cannot_be_restored_leaves_the_directory_online() {
+    let world = World::new();
+    let (directory, log) = retained(&world);
+    world.disk.remove_dir_all(log.path()).unwrap();
+    assert_eq!(log.delete_old_segments_blocking(START).unwrap(), 0);
+    assert!(!directory.is_offline());
+}
+
+#[test]
 fn segment_that_was_put_back_stays() {
     let world = World::new();
     let (_directory, log) = retained(&world);

@@ -56,7 +56,7 @@ impl Log {
             removed += self.remove_oldest(&trimming, &limits, now, Starts::at)?;
         }
         removed += self.remove_local_copies(&trimming, now)?;
-        self.restore_start_file(&trimming)?;
+        self.restore_start_file(&trimming);
         Ok(removed)
     }
 

@@ -1,7 +1,7 @@
 //! Says where a log starts, in the log's own folder. A leader makes the followers and remote storage delete the records
 //! below its start (rule `deletion`). So a log without a catalog must not simply start at the first segment that is left.
 //!
-//! The file is read only if the catalog does not know the log. It is written before segments go, so a later first
+//! The file is used only if the catalog does not know the log. It is written before segments go, so a later first
 //! segment shows a loss. With remote records it has both starts and the leader epochs between them. Otherwise it has the first
 //! segment's base offset twice, and so changes only when segments go.
 
@@ -82,7 +82,7 @@ impl Log {
         StartFile::new(self.starts(), self.first_base_offset(), &self.epochs.read())
     }
 
-    /// Replaces the file, durably. A failure has changed nothing else.
+    /// Replaces the file, durably. If the disk has no room for it, a log without remote records goes on without one.
     pub(crate) fn write_start_file(&self, file: &StartFile) -> Result<(), StorageError> {
         match self.write_side_file(START_FILE, &file.to_bytes()) {
             // Removing segments is what makes room. The catalog still has the start.
@@ -94,12 +94,22 @@ impl Log {
         }
     }
 
-    /// Writes the file if an older release, Kafka or a full disk has left the log without one.
-    pub(crate) fn restore_start_file(&self, _trimming: &Trimming) -> Result<(), StorageError> {
-        if self.shared.room.is_full() || self.shared.disk.exists(&self.path.join(START_FILE)) {
-            return Ok(());
+    /// Writes the file if an older release, Kafka or a full disk has left the log without one. Nothing waits for that, so it
+    /// leaves the disk's reserve alone, and a failure does not poison the log.
+    pub(crate) fn restore_start_file(&self, _trimming: &Trimming) {
+        let (disk, path) = (&*self.shared.disk, self.path.join(START_FILE));
+        if self.shared.room.is_critical() || disk.try_exists(&path).unwrap_or(true) {
+            return;
         }
-        self.write_start_file(&self.start_file())
+        let file = self.start_file();
+        let written = if file == StartFile::at(Offset::ZERO) {
+            StartFile::create(disk, &self.path)
+        } else {
+            disk.write_atomic(&path, &file.to_bytes()).map_err(StorageError::io("write", &path))
+        };
+        if let Err(error) = written {
+            tracing::warn!(log = %self.topic_partition, %error, "{START_FILE} cannot be written");
+        }
     }
 
     /// Makes the file agree with a log that was just opened. `found` is `Some(None)` for a damaged file.
