@@ -7,9 +7,11 @@ use ottla_controller::METADATA_TOPIC;
 use ottla_storage::{Catalog, CatalogBatch, CatalogError, Disk, MemoryCatalog, OpenMode};
 use ottla_types::random::mix;
 
-/// Damages the log that `chosen` selects, and returns its folder and what happened. Leaves the disk alone for a quarter of the numbers.
-pub fn take(disk: &dyn Disk, chosen: u64) -> io::Result<Option<(PathBuf, String)>> {
-    let data = Path::new("/data");
+const DATA: &str = "/data";
+
+/// The segments of all partitions, in order.
+fn segments(disk: &dyn Disk) -> io::Result<Vec<PathBuf>> {
+    let data = Path::new(DATA);
     let mut segments: Vec<PathBuf> = Vec::new();
     for folder in disk.list(data)? {
         if folder.is_dir && !folder.name.starts_with(METADATA_TOPIC) {
@@ -18,6 +20,27 @@ pub fn take(disk: &dyn Disk, chosen: u64) -> io::Result<Option<(PathBuf, String)
             segments.extend(files.filter(|path| path.extension().is_some_and(|it| it == "log")));
         }
     }
+    Ok(segments)
+}
+
+/// Removes the oldest segment of each log that has several, as people do with a full disk. Returns those logs' folders.
+pub fn take_oldest(disk: &dyn Disk) -> io::Result<Vec<PathBuf>> {
+    let mut folders = Vec::new();
+    for log in segments(disk)?.chunk_by(|one, next| one.parent() == next.parent()) {
+        if let [oldest, _, ..] = log
+            && let Some(folder) = oldest.parent()
+        {
+            disk.remove_file(oldest)?;
+            disk.sync_dir(folder)?;
+            folders.push(folder.to_owned());
+        }
+    }
+    Ok(folders)
+}
+
+/// Damages the log that `chosen` selects, and returns its folder and what happened. Leaves the disk alone for a quarter of the numbers.
+pub fn take(disk: &dyn Disk, chosen: u64) -> io::Result<Option<(PathBuf, String)>> {
+    let segments = segments(disk)?;
     let at = usize::try_from(mix(chosen)).unwrap_or(0).checked_rem(segments.len());
     let Some((segment, folder)) = at.and_then(|at| Some((&segments[at], segments[at].parent()?)))
     else {
@@ -26,7 +49,7 @@ pub fn take(disk: &dyn Disk, chosen: u64) -> io::Result<Option<(PathBuf, String)
     let what = match chosen % 4 {
         0 => {
             disk.remove_dir_all(folder)?;
-            disk.sync_dir(data)?;
+            disk.sync_dir(Path::new(DATA))?;
             format!("{} is gone", folder.display())
         }
         1 => {

@@ -258,8 +258,10 @@ impl Machine {
             Some((folder, what)) => {
                 state.damaged_folders.push(folder);
                 if mix(mix(chosen)).is_multiple_of(2) {
+                    let folders = lost_files::take_oldest(&state.disk)?;
+                    state.damaged_folders.extend(folders);
                     state.catalogs.clear();
-                    return Ok(format!("{what}, and the catalog is gone"));
+                    return Ok(format!("{what}; the catalog and the oldest segments are gone"));
                 }
                 Ok(what)
             }
