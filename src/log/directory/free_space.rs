@@ -23,7 +23,7 @@ pub(super) fn is_exhausted(space: Space) -> bool {
 }
 
 /// True if the room that is left is for the catalog and the cluster's metadata alone.
-pub(super) fn is_critical(space: Space) -> bool {
+pub(crate) fn is_critical(space: Space) -> bool {
     space.available_bytes < kept_bytes(space.total_bytes) / 8
 }
 

@@ -196,9 +196,9 @@ impl<'a> Recovery<'a> {
                 (start, start)
             }
             Some(None) => {
-                // A leader deletes the remote records below its log start, so in doubt that is low.
-                tracing::error!(log = %self.name, "the catalog is lost and {START_FILE} is corrupt: the log starts at 0, and the leader epochs of its remote records are unknown");
-                (Offset::ZERO, first_base)
+                // A leader has the records below its log start deleted, so in doubt that is low.
+                tracing::error!(log = %self.name, "the catalog is lost and {START_FILE} is corrupt: the log is taken to start at 0");
+                (Offset::ZERO, Offset::ZERO)
             }
         };
         let known = self.remote_epochs().iter().chain(self.tail.epochs.entries());

@@ -87,7 +87,7 @@ impl LogDirectory {
         let (from, to) = (loss.from, log.local_log_start_offset());
         tracing::error!(
             log = %name,
-            "the records from {from} up to {to} are gone from the disk, and no other replica offers them: the later segments are taken back"
+            "the records from {from} up to {to} are gone from the disk, and no replica offers a whole log: the later segments are taken back. Remote storage, or files that other replicas have set aside, may still have those records"
         );
         self.logs.write().insert(name.clone(), Arc::clone(&log));
         log.note_incident(IncidentKind::Lost, from, to, 0, &loss.reason);

@@ -37,15 +37,34 @@ fn missing_first_segment_is_noticed_also_in_a_log_that_an_older_release_wrote() 
         let after = world.kill();
         if is_upgraded {
             after.disk.remove_file(&log.path().join(START_FILE)).unwrap();
-            let directory = after.open();
-            let upgraded = directory.log(&orders()).unwrap();
-            assert_eq!(upgraded.delete_old_segments_blocking(START).unwrap(), 0);
+            after.open().close_blocking().unwrap();
         }
         after.disk.remove_file(log.sealed_segments()[0].path()).unwrap();
         let (found, start) = (rebuilt(&after.kill()), log.log_start_offset());
         assert_eq!((found.log_start_offset(), found.log_end_offset()), (start, start));
         assert_eq!(found.salvageable_end(), Some(log.log_end_offset()));
     }
+}
+
+#[test]
+fn corrupt_start_file_is_no_evidence_of_retention() {
+    let world = World::new();
+    let (_directory, log) = retained(&world);
+    world.disk.write_atomic(&log.path().join(START_FILE), b"rot").unwrap();
+    let found = rebuilt(&world.kill());
+    assert_eq!(found.local_log_start_offset(), Offset::ZERO);
+    assert_eq!(found.salvageable_end(), Some(log.log_end_offset()));
+}
+
+#[test]
+fn retention_check_writes_a_missing_start_file() {
+    let world = World::new();
+    let (_directory, log) = retained(&world);
+    let path = log.path().join(START_FILE);
+    let content = world.disk.read(&path).unwrap();
+    world.disk.remove_file(&path).unwrap();
+    assert_eq!(log.delete_old_segments_blocking(START).unwrap(), 0);
+    assert_eq!(world.disk.read(&path).unwrap(), content);
 }
 
 #[test]

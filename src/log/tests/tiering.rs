@@ -403,9 +403,10 @@ fn crash_at_any_step_loses_no_remote_record_even_with_the_catalog_lost() {
 fn start_file_and_catalog_stand_in_for_each_other() {
     let known = vec![(0, 4), (1, 30)];
     for (content, has_lost_catalog, expected) in [
-        (None, false, (4, known.clone())),
-        (Some(b"rot"), false, (4, known.clone())),
-        (Some(b"rot"), true, (0, vec![])),
+        (None, false, ((4, LOCAL, END), known.clone())),
+        (Some(b"rot"), false, ((4, LOCAL, END), known.clone())),
+        // Nothing shows that the first segment is the first, so all are set aside.
+        (Some(b"rot"), true, ((0, 0, 0), vec![])),
     ] {
         let world = World::new();
         let path = half_remote(&world).1.path().join(START_FILE);
@@ -416,10 +417,7 @@ fn start_file_and_catalog_stand_in_for_each_other() {
         let after = world.kill();
         let logs = [reopen(&after, has_lost_catalog), reopen(&after.crash(1), true)];
         for (_, log) in logs {
-            assert_eq!(
-                (ends(&log), remote_epochs(&log)),
-                ((expected.0, LOCAL, END), expected.1.clone())
-            );
+            assert_eq!((ends(&log), remote_epochs(&log)), expected);
         }
     }
 }

@@ -7,6 +7,7 @@
 
 use std::path::Path;
 
+use crate::directory::free_space::is_critical;
 use crate::error::StorageError;
 use crate::known::epochs::{EpochHistory, EpochStart};
 use crate::partition_log::{Log, Starts, Trimming};
@@ -98,7 +99,9 @@ impl Log {
     /// leaves the disk's reserve alone, and a failure does not poison the log.
     pub(crate) fn restore_start_file(&self, _trimming: &Trimming) {
         let (disk, path) = (&*self.shared.disk, self.path.join(START_FILE));
-        if self.shared.room.is_critical() || disk.try_exists(&path).unwrap_or(true) {
+        if disk.try_exists(&path).unwrap_or(true)
+            || disk.space(&self.shared.path).is_ok_and(is_critical)
+        {
             return;
         }
         let file = self.start_file();
@@ -120,8 +123,10 @@ impl Log {
         let right = self.start_file();
         let corrected = match found {
             Some(Some(found)) if found == right => return Ok(()),
-            // After an upgrade, thousands of these would slow the start, and use up a full disk's reserve.
-            None if !right.starts.has_remote() => return Ok(()),
+            None if !right.starts.has_remote() => {
+                self.restore_start_file(&self.trimming.lock());
+                Ok(())
+            }
             Some(_) | None => self.write_start_file(&right),
         };
         match corrected {
