@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::tiering::reopen;
 use super::world::*;
 use crate::trim::start_file::START_FILE;
 use crate::{AppendOrigin, Log, LogDirectory};
@@ -25,8 +26,7 @@ fn delete_first_segment(log: &Log) -> bool {
 }
 
 fn rebuilt(world: &World) -> Arc<Log> {
-    let environment = world.environment_with_damaged_catalog();
-    LogDirectory::open(World::options(), environment).unwrap().log(&orders()).unwrap()
+    reopen(world, true).1
 }
 
 #[test]

@@ -86,7 +86,7 @@ fn epochs(log: &Log) -> Vec<(i32, i64)> {
     log.epoch_starts().into_iter().map(|(epoch, start)| (epoch.0, start.0)).collect()
 }
 
-fn reopen(world: &World, has_lost_catalog: bool) -> (Arc<LogDirectory>, Arc<Log>) {
+pub(super) fn reopen(world: &World, has_lost_catalog: bool) -> (Arc<LogDirectory>, Arc<Log>) {
     let environment = match has_lost_catalog {
         true => world.environment_with_damaged_catalog(),
         false => world.environment(),
@@ -376,6 +376,7 @@ fn interrupt(change: &Change, nth: u64, seed: u64, is_lost: bool) -> bool {
         assert_eq!((ends(&log), &remote_epochs(&log)[..]), (change.2, change.3), "{case}");
         let file = StartFile::read(&*after.disk, log.path()).unwrap();
         assert_eq!(file, Some(log.start_file()), "{case}");
+        assert_eq!(file.unwrap().starts.has_remote(), !change.3.is_empty(), "{case}");
     }
     let (_directory, log) = reopen(&after, is_lost);
     check_recovered(&log, before, change, is_done, &case);
