@@ -1,5 +1,4 @@
-//! A bit flips in a segment of a running broker. `log-dirs --verify` finds it and reports that it
-//! was mended, and the bytes are those of the other replicas again.
+//! Segments rot or are removed, and the replicas get back what any of them still has.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
@@ -8,7 +7,7 @@ use std::time::Duration;
 
 use rdkafka::producer::{FutureProducer, FutureRecord};
 
-use crate::harness::Cluster;
+use crate::harness::{Cluster, eventually};
 
 const TOPIC: &str = "rotting";
 
@@ -87,4 +86,28 @@ fn log_dirs_verify_finds_a_flipped_bit_and_repairs_it_from_a_replica() {
         assert!(is_sound, "{printed}");
     }
     cluster.await_in_sync(TOPIC, 3);
+}
+
+#[test]
+fn replica_with_the_most_left_leads_if_all_have_lost_their_oldest_segments() {
+    let mut cluster = Cluster::start(3, "");
+    cluster.create_topic(TOPIC, 1, 3, &[("segment.bytes", "1048576")]);
+    fill(&cluster);
+    cluster.await_in_sync(TOPIC, 3);
+    // The first to stop is not in the last ISR, so nothing else speaks for it.
+    for (node, removed) in [(1, 1), (2, 4), (3, 4)] {
+        cluster.terminate(node);
+        for segment in &segments(&cluster, node)[..removed] {
+            fs::remove_file(segment).unwrap();
+        }
+    }
+    let left = bytes(&cluster, 1);
+    assert!((2..=3).all(|node| bytes(&cluster, node).len() < left.len()));
+    (1..=3).for_each(|node| cluster.spawn(node));
+    let has_all = |node| {
+        // Files come and go meanwhile.
+        let read = segments(&cluster, node).into_iter().filter_map(|path| fs::read(path).ok());
+        read.collect::<Vec<_>>().concat() == left
+    };
+    eventually("all have what broker 1 had left", || (1..=3).all(has_all).then_some(()));
 }

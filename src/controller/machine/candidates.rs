@@ -13,6 +13,8 @@ pub(super) struct Candidate {
     pub(super) node: NodeId,
     /// The last epoch and the log end. Greater is better.
     pub(super) end: (LeaderEpoch, Offset),
+    /// See [`ReportedLogEnd::salvageable`].
+    salvageable: i64,
     /// True if this is the log that was last in the ISR or ELR, or what is left of it.
     pub(super) was_in_sync: bool,
     /// True if the log is where the replica's was, and stands in for no other.
@@ -53,8 +55,8 @@ pub(super) fn candidates(
         // wrong disk. Even a lone replica would then assign acknowledged offsets again.
         let is_same_log = is_in_place && !end.is_stand_in;
         let was_in_sync = partition.last_known_elr.contains(&node) && is_same_log;
-        let end = (end.last_epoch, end.log_end);
-        candidates.push(Candidate { node, end, was_in_sync, is_same_log });
+        let (end, salvageable) = ((end.last_epoch, end.log_end), end.salvageable);
+        candidates.push(Candidate { node, end, salvageable, was_in_sync, is_same_log });
     }
     Some(candidates)
 }
@@ -93,11 +95,13 @@ pub(super) fn are_enough(image: &Image, partition: &Partition, candidates: &[Can
     !away.any(|node| partition.last_known_elr.contains(&node))
 }
 
+/// Of logs that have lost their first segments and end alike, the one that begins first is the longest.
+///
 /// Among equals one that was last in sync: another may have missed a deletion (rule `deletion`). Stand-ins come last. One
 /// that dies before it learns of its election stays a stand-in, and the partition would wait for an administrator.
 pub(super) fn longest(candidates: &[Candidate]) -> Option<NodeId> {
     candidates
         .iter()
-        .min_by_key(|it| Reverse((it.end, it.was_in_sync, it.is_same_log)))
+        .min_by_key(|it| Reverse((it.end, it.salvageable, it.was_in_sync, it.is_same_log)))
         .map(|it| it.node)
 }

@@ -163,6 +163,15 @@ pub enum Command {
     Balance(BalanceStep),
     /// Change mirrors and their topics. Since version 7 of the RPC between nodes. Answer: Done.
     AlterMirrors(AlterMirrors),
+    /// As [`Command::ReportLogEnds`], for logs whose first segments are lost. A node before version 8 of the RPC between
+    /// nodes is sent that command instead. Answer: Done.
+    ReportPartialLogs {
+        node_id: NodeId,
+        /// The broker's registration.
+        broker_epoch: BrokerEpoch,
+        /// Each log, with the number of offsets that its remaining segments span.
+        logs: Vec<(LogEnd, i64)>,
+    },
 }
 
 /// The new replicas of a partition.

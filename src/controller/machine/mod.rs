@@ -127,6 +127,10 @@ pub fn decide(situation: &Situation<'_>, command: Command) -> Decision {
             allocate_producer_ids(situation, node_id, broker_epoch)
         }
         Command::ReportLogEnds { node_id, broker_epoch, logs } => {
+            let logs = logs.into_iter().map(|log| (log, 0)).collect();
+            recovery::report(situation, node_id, broker_epoch, logs)
+        }
+        Command::ReportPartialLogs { node_id, broker_epoch, logs } => {
             recovery::report(situation, node_id, broker_epoch, logs)
         }
         Command::DirectoriesOffline { node_id, broker_epoch, directories } => {

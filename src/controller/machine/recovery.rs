@@ -22,7 +22,7 @@ pub(super) fn report(
     situation: &Situation<'_>,
     node: NodeId,
     epoch: BrokerEpoch,
-    logs: Vec<LogEnd>,
+    logs: Vec<(LogEnd, i64)>,
 ) -> Decision {
     let mut draft = Draft::default();
     let known = match current(situation, node, epoch) {
@@ -34,7 +34,7 @@ pub(super) fn report(
         return draft.reply(Reply::refused(ErrorCode::InvalidRequest, message));
     }
     let mut loads = DirectoryLoads::of(situation.image);
-    for log in logs {
+    for (log, salvageable) in logs {
         let found = situation.image.topic_by_id(log.topic_id);
         let Some((topic, partition)) =
             found.and_then(|topic| Some((topic, topic.partition(log.partition)?)))
@@ -55,8 +55,8 @@ pub(super) fn report(
         }
         let known = situation.liveness.log_ends(topic.id, index);
         let mut ends = known.cloned().unwrap_or_default();
-        ends.insert(node, ReportedLogEnd::new(&log, epoch));
-        draft.notes.push(Note::LogEnd { node_id: node, broker_epoch: epoch, log });
+        ends.insert(node, ReportedLogEnd::new(&log, epoch, salvageable));
+        draft.notes.push(Note::LogEnd { node_id: node, broker_epoch: epoch, log, salvageable });
         recover(situation, &mut draft, &mut loads, (topic, index, partition), &ends);
     }
     draft.reply(Reply::Done)

@@ -49,7 +49,8 @@ pub const VERSIONS: &[Version] = &[
         number: AGREED_TIME,
         release: None,
         brought: "nodes agree on the time for retention; an only voter compares its log with the members'; \
-                  brokers ask for their last registration, and report their logs of offline partitions",
+                  brokers ask for their last registration, and report their logs of offline partitions, \
+                  and how much is left of partial ones",
     },
 ];
 
@@ -73,6 +74,9 @@ pub const OLD_COPIES: u16 = 8;
 
 /// The first version in which brokers report their logs of every offline partition, for an unclean election.
 pub const OFFLINE_LOGS: u16 = 8;
+
+/// The first version in which brokers report how much is left of a log whose first segments are lost.
+pub const PARTIAL_LOGS: u16 = 8;
 
 /// A node's description of its build, sent to every node that it meets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

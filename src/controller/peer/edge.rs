@@ -4,7 +4,9 @@
 use std::io;
 
 use crate::machine::Command;
-use crate::peer::build::{AGREED_TIME, COMPARED_LOGS, FIRST, MIRRORS, OLD_COPIES, TAKEOVER};
+use crate::peer::build::{
+    AGREED_TIME, COMPARED_LOGS, FIRST, MIRRORS, OLD_COPIES, PARTIAL_LOGS, TAKEOVER,
+};
 use crate::peer::frame::{self, frame};
 use crate::peer::message::{PeerRequest, PeerResponse, Submission};
 use crate::peer::version5;
@@ -51,6 +53,7 @@ fn since_command(submission: &Submission) -> u16 {
         | Command::ElectLeaders { .. }
         | Command::AllocateProducerIds { .. }
         | Command::ReportLogEnds { .. }
+        | Command::ReportPartialLogs { .. }
         | Command::Tick
         | Command::AlterConfigs(_)
         | Command::DirectoriesOffline { .. }
@@ -68,6 +71,18 @@ fn since_command(submission: &Submission) -> u16 {
 /// Encodes a request as a frame.
 pub fn request(version: u16, correlation_id: u64, request: &PeerRequest) -> io::Result<Vec<u8>> {
     match request {
+        PeerRequest::Submit(submission)
+            if version < PARTIAL_LOGS
+                && let Command::ReportPartialLogs { node_id, broker_epoch, ref logs } =
+                    submission.command =>
+        {
+            let logs = logs.iter().map(|(log, _)| log.clone()).collect();
+            let command = Command::ReportLogEnds { node_id, broker_epoch, logs };
+            frame(
+                correlation_id,
+                &PeerRequest::Submit(Submission { command, ..submission.clone() }),
+            )
+        }
         // Version 5 does not recognize repeated commands and carries out each one that arrives.
         PeerRequest::SubmitOnce(_, submission) if version == FIRST => {
             frame(correlation_id, &PeerRequest::Submit(submission.clone()))

@@ -146,3 +146,24 @@ fn golden_messages_decode_as_released() {
         assert_eq!(format!("{read:?}"), format!("{response:?}"));
     }
 }
+
+#[test]
+fn partial_logs_reach_an_older_controller_as_log_ends() {
+    let is_report = |it: &Submission| matches!(it.command, Command::ReportLogEnds { .. });
+    let ends = version5::requests().into_iter().find_map(|request| match request {
+        PeerRequest::Submit(submission) => Some(submission).filter(is_report),
+        _ => None,
+    });
+    let ends = ends.unwrap();
+    let Command::ReportLogEnds { node_id, broker_epoch, logs } = ends.command.clone() else {
+        unreachable!()
+    };
+    let logs = logs.into_iter().map(|log| (log, 3)).collect();
+    let command = Command::ReportPartialLogs { node_id, broker_epoch, logs };
+    let both = [Submission { command, ..ends.clone() }, ends].map(PeerRequest::Submit);
+    for version in 5..=8 {
+        let sent = frames(version, &both, Vec::new());
+        assert!(edge::since(&both[0]) <= version);
+        assert_eq!(sent[0] == sent[1], version <= VERSION, "version {version}");
+    }
+}

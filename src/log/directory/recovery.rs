@@ -83,8 +83,8 @@ struct Recovery<'a> {
     /// The offset at which the log was cut, and the number of bytes that this removed.
     cut_at: Offset,
     cut_bytes: u64,
-    /// The end that the log is known to have had.
-    reached: Offset,
+    /// If the cut leaves the log empty: how far the segments behind it go without a gap.
+    salvageable_end: Option<Offset>,
     /// The time of all incidents, and in the names of the files that are set aside with them.
     began: TimestampMs,
 }
@@ -135,7 +135,7 @@ impl<'a> Recovery<'a> {
             incidents: Incidents::from_stored(std::mem::take(&mut stored.incidents)),
             cut_at: Offset(progress.recovery_point),
             cut_bytes: 0,
-            reached: Offset(progress.recovery_point),
+            salvageable_end: None,
             began: shared.clock.wall(),
             stored,
         }
@@ -146,11 +146,15 @@ impl<'a> Recovery<'a> {
         let bases = self.list()?;
         if self.summary.rebuilt {
             self.derive_starts(bases.first().copied().unwrap_or(Offset::ZERO));
-            self.check_first_segment(&bases)?;
+            if bases.first().is_some_and(|first| *first > self.local_start) {
+                ottla_types::reached!("log: recovery misses the catalog and the first segment");
+                self.cut_at_missing(self.local_start)?;
+            }
         }
         let bases = self.without_strangers(bases)?;
         let last_stored = self.stored.segments.last_key_value().map(|(&base, _)| base);
         let mut missing = self.missing(&bases).into_iter().peekable();
+        let mut behind_cut = Vec::new();
         for (index, &base) in bases.iter().enumerate() {
             let segment = Segment::open(&self.shared.disk, &self.path, base)?;
             let ends_below_start =
@@ -175,12 +179,17 @@ impl<'a> Recovery<'a> {
             if self.summary.truncated.is_some() {
                 ottla_types::reached!("log: recovery sets aside a segment behind a cut");
                 self.cut_bytes += segment.file_bytes()?;
-                self.shared.set_aside_file(segment.path(), self.began)?;
+                self.extend_salvageable(&segment)?;
+                behind_cut.push(segment.path().to_owned());
                 continue;
             }
             let entry = self.stored.segments.get(&base).cloned();
             let sealed_long_ago = entry.is_some() && last_stored != Some(base);
             self.take(Arc::new(segment), entry, sealed_long_ago)?;
+        }
+        // Only after all reading, which may take long: a later start would not salvage what this one has set aside.
+        for path in behind_cut {
+            self.shared.set_aside_file(&path, self.began)?;
         }
         missing.next().map_or(Ok(()), |gone| self.cut_at_missing(gone))
     }
@@ -205,24 +214,28 @@ impl<'a> Recovery<'a> {
         self.tail.epochs = EpochHistory::from_entries(known.copied());
     }
 
-    /// Cuts a log that the catalog does not know and whose first segments are missing, just as if the catalog listed them.
-    fn check_first_segment(&mut self, bases: &[Offset]) -> Result<(), StorageError> {
-        let Some(&last) = bases.last().filter(|_| bases[0] > self.local_start) else {
+    /// If all replicas have lost their first segments, the one whose later ones reach furthest is elected. It would be cut
+    /// again at a second gap, so nothing behind that counts.
+    fn extend_salvageable(&mut self, segment: &Segment) -> Result<(), StorageError> {
+        let base = segment.base_offset();
+        let goes_on = self.salvageable_end.map_or(base > self.cut_at, |end| base == end);
+        if !goes_on || !self.is_empty() {
             return Ok(());
-        };
-        ottla_types::reached!("log: recovery misses the catalog and the first segment");
-        // If all replicas are like this, the one that reached furthest is elected.
-        let last = Segment::open(&self.shared.disk, &self.path, last)?;
-        let file_bytes = last.file_bytes()?;
-        loop {
-            match check_batch(&last, file_bytes, None) {
-                Ok(batch) => last.publish(&batch.header),
-                Err(NoBatch::Unreadable(error)) => return Err(error),
-                Err(NoBatch::Torn(_) | NoBatch::Damaged(_)) => break,
-            }
         }
-        self.reached = last.next_offset();
-        self.cut_at_missing(self.local_start)
+        let file_bytes = segment.file_bytes()?;
+        let entry = self.stored.segments.get(&base);
+        let end = match entry.filter(|it| u64::try_from(it.size_bytes) == Ok(file_bytes)) {
+            Some(entry) => Offset(entry.next_offset),
+            None => {
+                // An unreadable batch ends it too. The log must open, to be fetched again.
+                while let Ok(batch) = check_batch(segment, file_bytes, None) {
+                    segment.publish(&batch.header);
+                }
+                segment.next_offset()
+            }
+        };
+        self.salvageable_end = Some(end);
+        Ok(())
     }
 
     fn remote_epochs(&self) -> &[EpochStart] {
@@ -288,6 +301,10 @@ impl<'a> Recovery<'a> {
         gone.map(|(&base, _)| base).collect()
     }
 
+    fn is_empty(&self) -> bool {
+        self.segments.iter().all(|segment| segment.size_bytes() == 0)
+    }
+
     fn log_end(&self) -> Offset {
         self.segments.last().map_or(self.local_start, |segment| segment.next_offset())
     }
@@ -322,7 +339,7 @@ impl<'a> Recovery<'a> {
         }
         let log_end = self.log_end();
         if self.summary.lost_below_recovery_point || log_end < self.recovery_point {
-            tracing::error!(log = %self.name, at = %log_end, %reason, "the log is corrupt: the rest is truncated");
+            tracing::error!(log = %self.name, at = %log_end, %reason, "the log is corrupt or lacks a segment: the rest is truncated");
             self.damage.lost()?;
         } else {
             tracing::warn!(log = %self.name, at = %log_end, %reason, "the end of the log is incomplete and is truncated");
@@ -556,9 +573,16 @@ impl<'a> Recovery<'a> {
             true => IncidentKind::Lost,
             false => IncidentKind::Cut,
         };
-        let to = self.reached.max(self.cut_at);
+        let to = self.recovery_point.max(self.cut_at);
         if let Some(reason) = self.summary.truncated.clone() {
-            self.note(kind, self.cut_at, to, self.cut_bytes, reason);
+            let has_only_damage = self.is_empty() && self.cut_bytes > 0;
+            let end =
+                self.salvageable_end.unwrap_or(if has_only_damage { self.cut_at } else { to });
+            if end < to {
+                self.note(kind, end, to, 0, format!("{reason}; no segment goes on at {end}"));
+            }
+            // `Log::salvageable_end` reads the last incident.
+            self.note(kind, self.cut_at, end, self.cut_bytes, reason);
         } else if self.summary.lost_below_recovery_point {
             let reason = format!("the log ends at {log_end}, {to} was on the device");
             self.note(kind, log_end, to, 0, reason);

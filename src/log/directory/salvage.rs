@@ -3,6 +3,7 @@
 //! a log that begins later would make the followers delete their older records. But a partition's only
 //! replica has nobody to fetch from, and neither has the winner of an unclean election.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -22,9 +23,17 @@ use ottla_topic_config::TopicConfig;
 use ottla_types::Offset;
 
 impl Log {
-    /// Returns where this log would end with the segments that were set aside, if a loss has left it empty.
+    /// Returns where this log would end with the segments that were set aside, up to a second gap, if a loss has left it empty.
     pub fn salvageable_end(&self) -> Option<Offset> {
         loss_that_emptied(self).map(|loss| if loss.bytes > 0 { loss.to } else { loss.from })
+    }
+
+    /// Returns the number of offsets from the first segment that was set aside up to [`Self::salvageable_end`], or 0.
+    pub async fn salvageable_offsets(self: &Arc<Self>) -> Result<i64, StorageError> {
+        let Some(loss) = loss_that_emptied(self) else { return Ok(0) };
+        let (log, end) = (Arc::clone(self), loss.to);
+        let later = offload(&*self.shared.offload, move || set_aside_by(&loss, &log)).await??;
+        Ok(later.keys().next().map_or(0, |first| end.0 - first.0))
     }
 }
 
@@ -49,17 +58,8 @@ impl LogDirectory {
         is_tiered: bool,
     ) -> Result<Arc<Log>, StorageError> {
         let (disk, path, name) = (&*self.shared.disk, empty.path(), empty.topic_partition());
-        let ending = damaged_ending(loss.at);
-        let mut later: Vec<(PathBuf, PathBuf)> = Vec::new();
-        let mut first_base: Option<Offset> = None;
-        for file in disk.list(path).map_err(StorageError::io("list", path))? {
-            let Some(segment) = file.name.strip_suffix(ending.as_str()) else { continue };
-            if let Some(base) = base_offset_of(segment).filter(|base| *base > loss.from) {
-                first_base = Some(first_base.map_or(base, |first| first.min(base)));
-                later.push((path.join(&file.name), path.join(segment)));
-            }
-        }
-        let Some(local) = first_base else { return Ok(empty) };
+        let later = set_aside_by(loss, &empty)?;
+        let Some(&local) = later.keys().next() else { return Ok(empty) };
         let keeps_start = is_tiered || empty.starts().has_remote();
         let log = if keeps_start { empty.log_start_offset() } else { local };
         let start_file = StartFile::new(Starts { log, local }, local, &empty.epochs.read());
@@ -69,7 +69,7 @@ impl LogDirectory {
         let active = empty.active();
         disk.remove_file(active.path()).map_err(StorageError::io("remove", active.path()))?;
         // The newest first: after a crash the log ends where it did, and the rest is still set aside.
-        for (aside, segment) in later.iter().rev() {
+        for (aside, segment) in later.values().rev() {
             disk.rename(aside, segment).map_err(StorageError::io("rename", aside))?;
             disk.sync_dir(path).map_err(StorageError::io("sync", path))?;
         }
@@ -93,6 +93,22 @@ impl LogDirectory {
         log.note_incident(IncidentKind::Lost, from, to, 0, &loss.reason);
         Ok(log)
     }
+}
+
+/// Lists the segments behind the loss by base offset, each with its present and its former path.
+fn set_aside_by(
+    loss: &Incident,
+    log: &Log,
+) -> Result<BTreeMap<Offset, (PathBuf, PathBuf)>, StorageError> {
+    let (path, ending) = (log.path(), damaged_ending(loss.at));
+    let mut later = BTreeMap::new();
+    for file in log.shared.disk.list(path).map_err(StorageError::io("list", path))? {
+        let Some(segment) = file.name.strip_suffix(ending.as_str()) else { continue };
+        if let Some(base) = base_offset_of(segment).filter(|base| *base > loss.from) {
+            later.insert(base, (path.join(&file.name), path.join(segment)));
+        }
+    }
+    Ok(later)
 }
 
 /// Returns the loss that has left the log empty, if nothing was written since.

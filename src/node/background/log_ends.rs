@@ -15,7 +15,7 @@ use std::time::Duration;
 use ottla_controller::lifecycle::BrokerLifecycle;
 use ottla_controller::machine::{Command, LogEnd, Reply, awaited_brokers, awaits_log_end};
 use ottla_controller::{Controller, Submitter};
-use ottla_log::LogDirectory;
+use ottla_log::{Log, LogDirectory};
 use ottla_metadata::{Image, MetadataSource};
 use ottla_types::text::first_of;
 use ottla_types::{
@@ -76,7 +76,7 @@ impl LogEndReports {
             }
             if let Some(broker_epoch) = self.lifecycle.broker_epoch() {
                 for logs in logs.chunks(LOGS_IN_REPORT) {
-                    self.report(broker_epoch, logs.to_vec()).await;
+                    self.report(broker_epoch, logs).await;
                 }
             }
             let now = self.clock.monotonic();
@@ -170,8 +170,38 @@ impl LogEndReports {
         }
     }
 
-    async fn report(&self, broker_epoch: BrokerEpoch, logs: Vec<LogEnd>) {
-        let command = Command::ReportLogEnds { node_id: self.node_id, broker_epoch, logs };
+    async fn report(&self, broker_epoch: BrokerEpoch, logs: &[LogEnd]) {
+        let (node_id, mut others, mut partial) = (self.node_id, Vec::new(), Vec::new());
+        for end in logs.iter().cloned() {
+            let Some(log) = self.log_of(&end) else {
+                others.push(end);
+                continue;
+            };
+            match log.salvageable_offsets().await {
+                Ok(0) => others.push(end),
+                Ok(offsets) => partial.push((end, offsets)),
+                Err(error) => {
+                    tracing::warn!(log = %log.topic_partition(), %error, "the segments that were set aside cannot be listed");
+                    others.push(end);
+                }
+            }
+        }
+        if !others.is_empty() {
+            self.submit(Command::ReportLogEnds { node_id, broker_epoch, logs: others }).await;
+        }
+        if !partial.is_empty() {
+            self.submit(Command::ReportPartialLogs { node_id, broker_epoch, logs: partial }).await;
+        }
+    }
+
+    fn log_of(&self, end: &LogEnd) -> Option<Arc<Log>> {
+        let topic = self.metadata.image().topic_by_id(end.topic_id)?.name.clone();
+        let directory = self.directories.iter().find(|it| it.directory_id() == end.directory)?;
+        let log = directory.log(&TopicPartition { topic, partition: end.partition })?;
+        (log.topic_id() == end.topic_id && !directory.is_offline()).then_some(log)
+    }
+
+    async fn submit(&self, command: Command) {
         let deadline = self.clock.monotonic().plus(PATIENCE);
         match self.controller.submit(command, Submitter::internal(deadline)).await {
             Ok(Reply::Done) => {}

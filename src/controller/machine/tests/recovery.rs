@@ -20,14 +20,18 @@ fn all_lost() -> World {
     world
 }
 
-fn report(world: &mut World, node: i32, last_epoch: i32, log_end: i64) -> Reply {
-    let log = LogEnd {
+fn log_of(world: &World, node: i32, last_epoch: i32, log_end: i64) -> LogEnd {
+    LogEnd {
         topic_id: world.image.topic("t").unwrap().id,
         partition: PartitionId(0),
         directory: world.image.broker(NodeId(node)).unwrap().directories[0],
         last_epoch: LeaderEpoch(last_epoch),
         log_end: Offset(log_end),
-    };
+    }
+}
+
+fn report(world: &mut World, node: i32, last_epoch: i32, log_end: i64) -> Reply {
+    let log = log_of(world, node, last_epoch, log_end);
     let (node_id, broker_epoch) = (NodeId(node), world.epoch(node));
     world.run(Command::ReportLogEnds { node_id, broker_epoch, logs: vec![log] })
 }
@@ -437,6 +441,24 @@ fn rule_deletion_replica_that_was_out_of_sync_loses_to_an_equal_log() {
         report(&mut world, node, 0, 10);
     }
     assert_eq!(world.state().0, 2);
+}
+
+#[test]
+fn rule_eligible_partial_log_that_begins_first_wins_among_those_that_end_alike() {
+    for (logs, leader) in [
+        ([(10, 4), (10, 8), (10, 6)], 2),
+        ([(10, 4), (10, 6), (10, 8)], 3),
+        ([(10, 4), (9, 8), (9, 6)], 1),
+    ] {
+        let mut world = all_lost();
+        world.start(3, PreviousRun::Unclean);
+        for (node, (end, salvageable)) in (1..).zip(logs) {
+            let logs = vec![(log_of(&world, node, -1, end), salvageable)];
+            let (node_id, broker_epoch) = (NodeId(node), world.epoch(node));
+            world.run(Command::ReportPartialLogs { node_id, broker_epoch, logs });
+        }
+        assert_eq!(world.state().0, leader, "{logs:?}");
+    }
 }
 
 #[test]
