@@ -145,13 +145,12 @@ fn inter_broker(
         review.values.explicit(INTER_BROKER_PROTOCOL).and_then(SecurityProtocol::from_name);
     let name = match review.values.explicit(INTER_BROKER) {
         Some(name) => name.to_uppercase(),
-        None => brokers
-            .clone()
-            .find(|listener| wanted_protocol.is_none_or(|protocol| listener.protocol == protocol))
-            .map_or_else(
-                || wanted_protocol.unwrap_or(SecurityProtocol::Plaintext).name().to_owned(),
-                |listener| listener.name.clone(),
-            ),
+        None => {
+            let listed = brokers.clone().map(|it| (it.name.as_str(), Some(it.protocol)));
+            first_that_fits(listed, wanted_protocol)
+                .unwrap_or(kafkas_name(wanted_protocol))
+                .to_owned()
+        }
     };
     if controllers.contains(&name) {
         review.wrong(
@@ -173,11 +172,23 @@ fn inter_broker(
     name
 }
 
-/// Returns the listener by which Kafka's brokers would reach each other, if that is not the first that fits. Without
-/// `inter.broker.listener.name` it is the one with the name of `security.inter.broker.protocol`.
+/// Chooses among the brokers' listeners without `inter.broker.listener.name`. `wanted` is `security.inter.broker.protocol`.
+pub(super) fn first_that_fits<'a>(
+    mut listeners: impl Iterator<Item = (&'a str, Option<SecurityProtocol>)>,
+    wanted: Option<SecurityProtocol>,
+) -> Option<&'a str> {
+    listeners.find(|(_, protocol)| wanted.is_none() || *protocol == wanted).map(|(name, _)| name)
+}
+
+/// Kafka's choice in the place of [`first_that_fits`]: the listener with the protocol's name.
+pub(super) fn kafkas_name(wanted: Option<SecurityProtocol>) -> &'static str {
+    wanted.unwrap_or(SecurityProtocol::Plaintext).name()
+}
+
+/// Returns the listener by which Kafka's brokers would reach each other, if that is not the first that fits.
 pub(super) fn kafkas_inter_broker(values: &Values, listeners: &Listeners) -> Option<String> {
     let protocol = values.explicit(INTER_BROKER_PROTOCOL).and_then(SecurityProtocol::from_name);
-    let name = protocol.unwrap_or(SecurityProtocol::Plaintext).name();
+    let name = kafkas_name(protocol);
     let is_there = listeners.all.iter().any(|it| !it.is_controller && it.name == name);
     let is_other = values.explicit(INTER_BROKER).is_none() && listeners.inter_broker != name;
     (is_there && is_other).then(|| name.to_owned())

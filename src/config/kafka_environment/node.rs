@@ -2,7 +2,7 @@
 
 use super::settings::Settings;
 use super::volumes::stored_node_id;
-use crate::listeners::protocol_in;
+use crate::listeners::{first_that_fits, kafkas_name, protocol_in};
 use crate::security::keys::STANDARD_AUTHORIZER;
 use ottla_security::SecurityProtocol;
 
@@ -44,8 +44,15 @@ pub(super) fn protocol(settings: &Settings<'_>, listener: &str) -> Option<Securi
     protocol_in(&settings.get(PROTOCOLS).unwrap_or_default(), listener).ok()
 }
 
+/// Never empty.
+fn controller_listeners(settings: &Settings<'_>) -> Vec<String> {
+    let names: Vec<_> =
+        settings.list(CONTROLLER_NAMES).iter().map(|it| it.to_uppercase()).collect();
+    if names.is_empty() { vec!["CONTROLLER".to_owned()] } else { names }
+}
+
 pub(super) fn controller_listener(settings: &Settings<'_>) -> String {
-    settings.list(CONTROLLER_NAMES).first().map_or("CONTROLLER".to_owned(), |it| it.to_uppercase())
+    controller_listeners(settings).swap_remove(0)
 }
 
 /// Returns the listener by which brokers reach each other, as `listeners` will find it.
@@ -55,17 +62,18 @@ pub(super) fn inter_broker_listener(settings: &Settings<'_>) -> Option<String> {
     }
     let wanted = settings.get("security.inter.broker.protocol");
     let wanted = wanted.and_then(|it| SecurityProtocol::from_name(&it));
-    let controller = controller_listener(settings);
+    let controllers = controller_listeners(settings);
     let mut names = listener_names(settings);
-    names.retain(|name| *name != controller);
-    let first = names.iter().find(|name| wanted.is_none() || protocol(settings, name) == wanted)?;
+    names.retain(|name| !controllers.contains(name));
+    let listed = names.iter().map(|name| (name.as_str(), protocol(settings, name)));
+    let first = first_that_fits(listed, wanted)?;
     let key = "sasl.mechanism.inter.broker.protocol";
     let own = settings.get(&format!("listener.name.{}.{key}", first.to_lowercase()));
     // Without a mechanism nodes cannot authenticate there, so it is Kafka's choice.
     let is_unusable = protocol(settings, first).is_some_and(|it| it.has_sasl())
         && own.or_else(|| settings.get(key)).is_none();
-    let kafkas = wanted.unwrap_or(SecurityProtocol::Plaintext).name();
-    Some(names.iter().find(|name| is_unusable && *name == kafkas).unwrap_or(first).clone())
+    let kafkas = names.iter().find(|name| is_unusable && *name == kafkas_name(wanted));
+    Some(kafkas.map_or(first, String::as_str).to_owned())
 }
 
 /// Fills in the listeners for clients.

@@ -343,6 +343,17 @@ fn bitnamis_users_may_sign_in_by_plain_and_scram() {
 }
 
 #[test]
+fn second_controller_listener_is_not_taken_for_the_inter_broker_one() {
+    let environment = "KAFKA_CFG_LISTENERS=FIRST://:9090,SECOND://:9091,INTERNAL://:9094
+        KAFKA_CFG_CONTROLLER_LISTENER_NAMES=FIRST,SECOND
+        KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=FIRST:PLAINTEXT,SECOND:PLAINTEXT,INTERNAL:SASL_PLAINTEXT
+        KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL=plain
+        KAFKA_INTER_BROKER_USER=node\nKAFKA_INTER_BROKER_PASSWORD=n";
+    let users = plain_users(&gives(environment, ""), "INTERNAL");
+    assert!(users.contains("node:n"), "{users}");
+}
+
+#[test]
 fn bitnamis_default_user_exists_only_where_nothing_else_names_users() {
     let config = gives(BITNAMI_SASL, "");
     assert_eq!(plain_users(&config, "CLIENT"), "user:bitnami");
