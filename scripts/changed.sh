@@ -19,8 +19,10 @@ affected_by() {
     src/handlers/* | src/mirror/* | src/node/* | src/shares/* | src/tiering/*) printf '%s\n' "$folder" broker ;;
     src/protocol/*) printf '%s\n' protocol --test=protocol ;;
     src/*/*) [ ! -d "src/$folder" ] || echo "$folder" ;;
-    docs/keys.md | cluster-configs/*.properties) echo config ;;
-    docs/compatibility.md | docs/metrics.md | docs/security.md) echo broker ;;
+    docs/keys.md | cluster-configs/*.properties | tests/kafka/configs.txt | tests/kafka/defaults.txt) echo config ;;
+    docs/compatibility.md | docs/metrics.md | docs/security.md | cluster-configs/*.json) echo broker ;;
+    src/lib.rs) echo node ;;
+    tests/takeover/*.tar.gz) echo takeover ;;
     tests/protocol/* | fuzz/*) echo --test=protocol ;;
     tests/sim/*) echo --test=sim ;;
     tests/cluster/*) echo --test=cluster ;;

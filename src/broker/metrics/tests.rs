@@ -314,7 +314,7 @@ fn scraped(probe: &MetricsProbe) -> String {
     page
 }
 
-/// `cargo test --release --lib -- --ignored --nocapture a_page_of_ten_thousand`
+/// `cargo test --release -p ottla-broker --lib -- --ignored --nocapture scrape_of_10000`
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "it measures"]
 async fn scrape_of_10000_partitions_and_1000_groups_stays_under_10_mib() {

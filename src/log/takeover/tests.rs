@@ -746,7 +746,7 @@ fn logs_that_cannot_come_are_refused_with_the_file_and_the_mend() {
     }
 }
 
-/// `OTTLA_KAFKA_DIRECTORY=DIR cargo test --lib real_kafka -- --ignored --nocapture`. DIR is only read.
+/// `OTTLA_KAFKA_DIRECTORY=DIR cargo test -p ottla-log --lib real_kafka -- --ignored --nocapture`. DIR is only read.
 #[test]
 #[ignore = "needs a data directory that Kafka has written"]
 fn directory_of_a_real_kafka_equals_a_scanned_one() {

@@ -1,6 +1,6 @@
 //! The time for large groups:
 //!
-//!     cargo test --release --lib time_for_large_groups -- --ignored --nocapture
+//!     cargo test --release -p ottla-coordinator --lib time_for_large_groups -- --ignored --nocapture
 
 use std::time::Instant;
 
