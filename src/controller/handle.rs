@@ -34,7 +34,7 @@ use crate::takeover::KafkaSource;
 use crate::tally::Tally;
 use crate::vouching::Vouching;
 use ottla_log::LogDirectory;
-use ottla_metadata::MetadataSource;
+use ottla_metadata::{Image, MetadataSource};
 use ottla_net::transport::{HostPort, Network};
 use ottla_storage::Offload;
 use ottla_types::{
@@ -481,4 +481,16 @@ fn is_not_controller(response: &PeerResponse) -> bool {
                 ..
             }))
     )
+}
+
+/// Waits until this node has applied metadata that is `such`; none if the node stops.
+pub async fn await_image(
+    metadata: &dyn MetadataSource,
+    such: impl Fn(&Image) -> bool,
+) -> Option<()> {
+    let mut versions = metadata.subscribe();
+    while !such(&metadata.image()) {
+        versions.changed().await.ok()?;
+    }
+    Some(())
 }

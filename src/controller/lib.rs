@@ -165,7 +165,7 @@ pub mod voter_notices;
 pub mod vouching;
 mod witnesses;
 
-pub use handle::{Controller, Submitter};
+pub use handle::{Controller, Submitter, await_image};
 pub use kafka_metadata::{KafkaMetadata, KafkaPosition, KafkaVoter};
 pub use lifecycle::{BrokerLifecycle, BrokerState, LifecycleOptions};
 pub use peer::Build;

@@ -12,7 +12,7 @@ use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 
-use crate::handle::Controller;
+use crate::handle::{Controller, await_image};
 use crate::machine::{Command, FenceCause};
 use crate::peer::message::{Disown, PeerRequest, PeerResponse};
 use crate::pulse::LOOK;
@@ -281,17 +281,8 @@ impl Controller {
     /// Waits until a fenced broker is in service again, at most for its session: then it does not
     /// go on as what it was.
     async fn until_back(&self, node_id: NodeId, session: Duration) {
-        let mut versions = self.metadata.subscribe();
-        let back = async {
-            loop {
-                versions.borrow_and_update();
-                let image = self.metadata.image();
-                let is_fenced = image.broker(node_id).is_some_and(|broker| broker.fenced);
-                if !is_fenced || versions.changed().await.is_err() {
-                    return;
-                }
-            }
-        };
+        let back =
+            await_image(&*self.metadata, |it| it.broker(node_id).is_none_or(|it| !it.fenced));
         // If it is not back by then, the witnesses' word is of no use to it any more.
         let _ = tokio::time::timeout(session, back).await;
     }

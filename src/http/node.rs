@@ -25,7 +25,7 @@ use ottla_client::options::{ConsumerOptions, ProducerOptions};
 use ottla_client::properties::{Properties, SettingError};
 use ottla_client::{ClientFailure, Cluster};
 use ottla_config::LiveConfig;
-use ottla_controller::Controller;
+use ottla_controller::{Controller, await_image};
 use ottla_metadata::{Image, MetadataSource};
 use ottla_net::HostPort;
 use ottla_node::own_client::{API_TIMEOUT, OwnClient, REQUEST_TIMEOUT};
@@ -186,17 +186,8 @@ impl Node {
     /// Waits briefly until this node knows of a change by the controller, so that the client that
     /// made the change finds it here.
     pub(super) async fn until(&self, is_known: impl Fn(&Image) -> bool) {
-        let mut versions = self.metadata.subscribe();
-        let known = async {
-            loop {
-                versions.borrow_and_update();
-                if is_known(&self.image()) || versions.changed().await.is_err() {
-                    return;
-                }
-            }
-        };
         // The change is made, even if this node does not know of it in time.
-        let _ = tokio::time::timeout(KNOWN_SOON, known).await;
+        let _ = tokio::time::timeout(KNOWN_SOON, await_image(&*self.metadata, is_known)).await;
     }
 
     /// The client that all routes share. It asks this node's own broker first, and others if that

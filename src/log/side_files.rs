@@ -18,6 +18,23 @@ impl Log {
         written.map_err(|error| self.poison_unless_full(error))
     }
 
+    /// Replaces a file that repeats the catalog, or removes it if the disk is full. Removing segments is what makes room, so
+    /// that cannot wait for the file. Blocks.
+    pub(crate) fn write_or_remove_side_file(
+        &self,
+        name: &str,
+        content: &[u8],
+    ) -> Result<(), StorageError> {
+        match self.write_side_file(name, content) {
+            Err(error @ StorageError::DiskFull(_)) => {
+                ottla_types::reached!("log: a full disk cannot store a side file");
+                tracing::warn!(log = %self.topic_partition, %error, "{name} cannot be written");
+                self.remove_side_file(name)
+            }
+            written => written,
+        }
+    }
+
     /// Removes the file, durably, if it exists. Blocks.
     pub(crate) fn remove_side_file(&self, name: &str) -> Result<(), StorageError> {
         let path = self.path.join(name);

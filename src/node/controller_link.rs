@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_controller::machine::{Command, ControllerRefusal, Reply};
-use ottla_controller::{Controller, QuorumChange, Submitter};
+use ottla_controller::{Controller, QuorumChange, Submitter, await_image};
 use ottla_metadata::{Image, MetadataSource};
 use ottla_net::server::RequestContext;
 use ottla_types::{BrokerEpoch, Clock, ErrorCode, Monotonic, NodeId};
@@ -84,15 +84,7 @@ impl ControllerLink {
     /// Waits at most `wait` until this node has applied metadata for which `is_there` is true: a
     /// client that was told of a change must find it here.
     pub async fn await_image(&self, wait: Duration, is_there: impl Fn(&Image) -> bool + Send) {
-        let mut versions = self.metadata.subscribe();
-        let seen = async {
-            while !is_there(&self.metadata.image()) {
-                if versions.changed().await.is_err() {
-                    return;
-                }
-            }
-        };
         // The caller need not know whether it came in time: the change is made either way.
-        let _ = tokio::time::timeout(wait, seen).await;
+        let _ = tokio::time::timeout(wait, await_image(&*self.metadata, is_there)).await;
     }
 }

@@ -14,7 +14,7 @@ use ottla_config::bootstrap::BootstrapTopic;
 use ottla_controller::machine::{
     AlterAccess, Command, ControllerRefusal, FeatureUpdate, FeatureUpdateKind, NewTopic, Reply,
 };
-use ottla_controller::{BrokerState, Controller, Submitter};
+use ottla_controller::{BrokerState, Controller, Submitter, await_image};
 use ottla_metadata::features::{SHARE_VERSION, STREAMS_VERSION};
 use ottla_metadata::topic_name::SHARE_GROUP_STATE;
 use ottla_metadata::{AccessRecord, Image};
@@ -85,7 +85,7 @@ pub(super) struct Bootstrapping {
 impl Bootstrapping {
     /// Ends once the node is ready and no topic is left to create. None if the node stops before.
     pub async fn run(self) -> Option<()> {
-        self.await_image(|image| image.cluster_id.is_some()).await?;
+        await_image(&*self.controller.metadata(), |image| image.cluster_id.is_some()).await?;
         if self.file.is_some() || !self.config.bootstrap.topics.is_empty() {
             self.catch_up().await;
         }
@@ -209,7 +209,7 @@ impl Bootstrapping {
         let is_unfenced = |image: &Image| {
             image.broker(node_id).is_some_and(|it| it.broker_epoch >= epoch && !it.fenced)
         };
-        self.await_image(is_unfenced).await
+        await_image(&*self.controller.metadata(), is_unfenced).await
     }
 
     fn compare_cluster_ids(&self) {
@@ -319,19 +319,6 @@ impl Bootstrapping {
 
     fn deadline(&self) -> Monotonic {
         self.seams.clock.monotonic().plus(PATIENCE)
-    }
-
-    /// Waits for metadata that is `such`; none if the node stops.
-    async fn await_image(&self, such: impl Fn(&Image) -> bool) -> Option<()> {
-        let metadata = self.controller.metadata();
-        let mut versions = metadata.subscribe();
-        loop {
-            versions.borrow_and_update();
-            if such(&metadata.image()) {
-                return Some(());
-            }
-            versions.changed().await.ok()?;
-        }
     }
 }
 

@@ -146,20 +146,13 @@ impl Log {
         base: Offset,
         states: &ProducerStates,
     ) -> Result<(), StorageError> {
-        if !states.is_empty() {
-            let producers = states
-                .iter()
-                .map(|(id, it)| ObjectProducer { producer_id: id.0, state: producer_entry(it) });
-            let file = EarlierProducers { base_offset: base.0, producers: producers.collect() };
-            match self.write_side_file(PRODUCERS_FILE, &to_checked_bytes(&file)) {
-                // Removing segments is what makes room. The catalog still has the producers.
-                Err(error @ StorageError::DiskFull(_)) => {
-                    ottla_types::reached!("log: a full disk cannot store earlier producers");
-                    tracing::warn!(log = %self.topic_partition, %error, "{PRODUCERS_FILE} cannot be written");
-                }
-                written => return written,
-            }
+        if states.is_empty() {
+            return self.remove_side_file(PRODUCERS_FILE);
         }
-        self.remove_side_file(PRODUCERS_FILE)
+        let producers = states
+            .iter()
+            .map(|(id, it)| ObjectProducer { producer_id: id.0, state: producer_entry(it) });
+        let file = EarlierProducers { base_offset: base.0, producers: producers.collect() };
+        self.write_or_remove_side_file(PRODUCERS_FILE, &to_checked_bytes(&file))
     }
 }

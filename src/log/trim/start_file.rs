@@ -85,14 +85,10 @@ impl Log {
 
     /// Replaces the file, durably. If the disk has no room for it, a log without remote records goes on without one.
     pub(crate) fn write_start_file(&self, file: &StartFile) -> Result<(), StorageError> {
-        match self.write_side_file(START_FILE, &file.to_bytes()) {
-            // Removing segments is what makes room. The catalog still has the start.
-            Err(error @ StorageError::DiskFull(_)) if !file.starts.has_remote() => {
-                tracing::warn!(log = %self.topic_partition, %error, "{START_FILE} cannot be written");
-                self.remove_side_file(START_FILE)
-            }
-            written => written,
+        if file.starts.has_remote() {
+            return self.write_side_file(START_FILE, &file.to_bytes());
         }
+        self.write_or_remove_side_file(START_FILE, &file.to_bytes())
     }
 
     /// Writes the file if an older release, Kafka or a full disk has left the log without one. Nothing waits for that, so it

@@ -11,6 +11,7 @@ use crate::driver::sealing::{Followed, seals};
 use crate::driver::source_view::SourceView;
 use crate::driver::topics::{has_grown, takes_more_topics};
 use crate::driver::{differences, left_behind};
+use ottla_controller::await_image;
 use ottla_metadata::{Image, Mirror, SourceConnection};
 use ottla_node::gate::Gate;
 use ottla_types::Monotonic;
@@ -63,15 +64,7 @@ impl MirrorDriver {
 
     /// Does `work`, and returns once the metadata say that it `is_outdated`; false if the node stops.
     async fn until(&self, work: impl Future, is_outdated: impl Fn(&Image) -> bool) -> bool {
-        let mut versions = self.metadata.subscribe();
-        let outdated = async {
-            while !is_outdated(&self.metadata.image()) {
-                if versions.changed().await.is_err() {
-                    return false;
-                }
-            }
-            true
-        };
+        let outdated = async { await_image(&*self.metadata, is_outdated).await.is_some() };
         let work = async {
             work.await;
             std::future::pending().await

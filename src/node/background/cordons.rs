@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ottla_config::LiveConfig;
 use ottla_controller::machine::{Command, Reply};
-use ottla_controller::{Controller, Submitter};
+use ottla_controller::{Controller, Submitter, await_image};
 use ottla_log::LogDirectory;
 use ottla_metadata::features::CORDONS_ARE_STORED;
 use ottla_metadata::{Image, MetadataSource};
@@ -48,14 +48,7 @@ impl Cordons {
 
     /// Waits until the metadata that this node has applied shows what is cordoned.
     pub async fn are_known(&self) {
-        let mut versions = self.metadata.subscribe();
-        let known = async {
-            while self.unreported(&self.metadata.image()).is_some() {
-                if versions.changed().await.is_err() {
-                    return;
-                }
-            }
-        };
+        let known = await_image(&*self.metadata, |image| self.unreported(image).is_none());
         if tokio::time::timeout(SHOWN_WITHIN, known).await.is_err() {
             tracing::warn!("the controller does not know yet which log directories are cordoned");
         }
