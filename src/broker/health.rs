@@ -9,7 +9,7 @@ use ottla_controller::lifecycle::{BrokerLifecycle, BrokerState};
 use ottla_log::LogDirectory;
 use ottla_metadata::{Image, MetadataSource};
 use ottla_node::background::full_directories::Fullness;
-use ottla_node::background::log_ends::lacking_logs;
+use ottla_node::background::log_ends::{lacking_logs, logs_with_gaps};
 use ottla_tiering::Tiering;
 use ottla_types::{NodeId, Offset, watch};
 
@@ -111,13 +111,22 @@ impl BrokerProbe {
     /// Counts the partitions that wait for this broker's logs. Only its log names them.
     fn missing_logs(&self, image: &Image, node: NodeId) -> Option<String> {
         let count = lacking_logs(image, node, &self.directories).len();
-        (count > 0).then(|| {
+        let missing = (count > 0).then(|| {
             format!(
                 "{count} partitions have no leader because this node lacks their logs, or may have old \
                  copies: mount the latest disk or correct log.dirs, and restart it. If they still wait, \
                  `ottla leader-election --election-type unclean --all-topic-partitions` goes on with the \
                  logs that are there, and gives up what these lack"
             )
+        });
+        missing.or_else(|| {
+            let count = logs_with_gaps(image, node, &self.directories).len();
+            (count > 0).then(|| {
+                format!(
+                    "{count} partitions have no leader, and this node has lost some of their segments: start \
+                     all replicas. Its log names the missing offsets, and says what else to do"
+                )
+            })
         })
     }
 

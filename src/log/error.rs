@@ -262,6 +262,17 @@ impl TruncateError {
     }
 }
 
+/// Reasons why the segments behind a loss were not all taken back.
+#[derive(Debug, thiserror::Error)]
+pub enum SalvageError {
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    #[error(transparent)]
+    Append(#[from] AppendError),
+    #[error(transparent)]
+    Truncate(#[from] TruncateError),
+}
+
 /// Reasons why segments were not replaced. The log still consists of the old ones.
 #[derive(Debug, thiserror::Error)]
 pub enum ReplaceError {

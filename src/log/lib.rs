@@ -9,6 +9,7 @@
 //! - `trim`: moves either end of the log: a follower truncates, retention deletes
 //! - [`compact`]: keeps only the last record of each key
 //! - `integrity`: verifies the data on the disk, and mends it
+//! - `salvage`: keeps the records behind a loss, for a replica that has to lead
 //! - `mirrored_producers`: keeps the producers of mirrored records apart from this cluster's
 //! - `moving`: moves a log to another data directory of the same broker
 //! - `tiered`: the part of a log that lies only in remote storage
@@ -46,6 +47,7 @@ mod object;
 mod partition_log;
 mod read;
 mod replace;
+mod salvage;
 mod segment;
 mod shared;
 mod side_files;
@@ -77,7 +79,7 @@ pub use directory::strays::{STRAY_KEPT, StrayLog};
 pub use directory::{CatalogOpener, LogDirectory, LogDirectoryOptions, LogEnvironment};
 pub use error::{
     AppendError, CopyError, CreateError, InvalidBatch, MendError, OpenError, ReadError,
-    RecordError, ReplaceError, StorageError, TruncateError,
+    RecordError, ReplaceError, SalvageError, StorageError, TruncateError,
 };
 pub use flush::CHECKPOINT_INTERVAL;
 pub use integrity::finding::Finding;
@@ -95,6 +97,7 @@ pub use known::owner::LogOwner;
 pub use known::producers::{Mirrored, ProducerState};
 pub use known::recovery_summary::RecoverySummary;
 pub use known::removed::RemovedTombstones;
+pub use known::salvageable::{Remains, SALVAGEABLE};
 pub use known::transactions::AbortedTransaction;
 pub use known::verification::VerificationGuard;
 pub use moving::promote::{CheckpointTurn, PromoteError, settle_moves};

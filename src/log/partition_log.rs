@@ -25,6 +25,7 @@ use crate::known::owner::LogOwner;
 use crate::known::producers::{ProducerState, Producers};
 use crate::known::recovery_summary::RecoverySummary;
 use crate::known::removed::RemovedTombstones;
+use crate::known::salvageable::SalvageableFile;
 use crate::known::transactions::Transactions;
 use crate::known::verification::{VerificationGuard, Verifications};
 use crate::log_ends::{EntryPosition, LogEnds};
@@ -193,6 +194,7 @@ pub struct Log {
     end_entry: EntryPosition,
     pub(crate) recovery: RecoverySummary,
     pub(crate) incidents: Mutex<Incidents>,
+    pub(crate) salvageable: Mutex<BTreeSet<SalvageableFile>>,
     pub(crate) rot: Rot,
     pub(crate) header_warnings: HeaderWarnings,
     /// Shared with the log whose place this one took, so that nothing is lost that the old one is told meanwhile.
@@ -357,6 +359,7 @@ impl Log {
             is_stand_in: AtomicBool::new(parts.is_stand_in),
             end_entry: EntryPosition::default(),
             recovery: parts.summary,
+            salvageable: Mutex::default(),
             incidents: Mutex::new(parts.incidents),
             rot: Rot::default(),
             header_warnings: HeaderWarnings::default(),

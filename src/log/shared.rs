@@ -149,17 +149,24 @@ impl DirectoryShared {
     /// Renames a file that is not, or no longer, part of a log. It may be the last copy of its records,
     /// so it stays until somebody removes it, or the log. That the log reaches its offsets again proves
     /// nothing: other records may have got them.
-    pub(crate) fn set_aside_file(
-        &self,
-        path: &Path,
-        at: TimestampMs,
-    ) -> Result<PathBuf, StorageError> {
+    pub(crate) fn set_aside_file(&self, path: &Path) -> Result<PathBuf, StorageError> {
         let mut renamed = path.as_os_str().to_owned();
-        renamed.push(damaged_ending(at));
+        renamed.push(damaged_ending(self.clock.wall()));
         let renamed = PathBuf::from(renamed);
         self.disk.rename(path, &renamed).map_err(StorageError::io("rename", path))?;
         warn_of_damaged(&renamed);
         Ok(renamed)
+    }
+
+    /// Calls `write` once more if the disk was full, and its reserve has made room.
+    pub(crate) fn with_reserve(
+        &self,
+        write: impl Fn() -> Result<(), StorageError>,
+    ) -> Result<(), StorageError> {
+        match write() {
+            Err(StorageError::DiskFull(_)) if self.note_refusal() => write(),
+            written => written,
+        }
     }
 
     pub(crate) fn discard_later(&self, path: PathBuf, delay: Duration) {

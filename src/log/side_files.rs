@@ -11,11 +11,7 @@ impl Log {
     pub(crate) fn write_side_file(&self, name: &str, content: &[u8]) -> Result<(), StorageError> {
         let (disk, path) = (&self.shared.disk, self.path.join(name));
         let write = || disk.write_atomic(&path, content).map_err(StorageError::io("write", &path));
-        let written = match write() {
-            Err(StorageError::DiskFull(_)) if self.shared.note_refusal() => write(),
-            written => written,
-        };
-        written.map_err(|error| self.poison_unless_full(error))
+        self.shared.with_reserve(write).map_err(|error| self.poison_unless_full(error))
     }
 
     /// Replaces a file that repeats the catalog, or removes it if the disk is full. Removing segments is what makes room, so

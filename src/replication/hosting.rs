@@ -13,7 +13,7 @@ use super::replicas::{Hosted, Replicas};
 use super::throttle::ThrottledReplicas;
 use ottla_log::METADATA_TOPIC_ID;
 use ottla_log::{CreateError, Log, LogDirectory, LogOwner, NewLog, StorageError};
-use ottla_metadata::{Image, LeaderRecoveryState, LocalReplica, RemovedReplica, Topic};
+use ottla_metadata::{Image, LocalReplica, RemovedReplica, Topic};
 use ottla_topic_config::{TopicConfig, is_tiered};
 use ottla_types::{DirectoryId, PartitionEpoch, ProducerId, TopicId, TopicPartition};
 
@@ -119,11 +119,6 @@ impl Replicas {
         let (directory, log) = match self.existing_log(image, replica).await? {
             Some((directory, log)) => {
                 log.set_config(config.clone());
-                // A later log start would delete the older records of followers.
-                let log = match replica.partition.replicas.len() {
-                    1 => directory.salvage(log, is_tiered(&topic.configs)).await?,
-                    _ => log,
-                };
                 (directory, log)
             }
             None => self.create(image, replica, config.clone()).await?,
@@ -134,25 +129,25 @@ impl Replicas {
         Ok((directory, partition))
     }
 
-    /// The log of an unclean election's winner becomes the partition's. If it is empty since its first segments
-    /// were lost, the later ones are all that is left.
-    pub(super) async fn salvage_if_elected(
+    /// A leader has nobody to fetch from, so it takes back the segments behind a loss. A follower that is in sync again needs
+    /// them no more (rule `salvage`).
+    pub(super) async fn settle_salvage(
         &self,
         image: &Image,
         replica: &LocalReplica,
         partition: &Partition,
     ) {
         let (state, log) = (&replica.partition, partition.log());
-        let is_elected = state.leader == Some(self.context.node)
-            && state.recovery == LeaderRecoveryState::Recovering;
-        if !is_elected || log.salvageable_end().is_none() {
+        if !log.has_salvageable() || !state.in_isr(self.context.node) {
             return;
         }
-        let Some(topic) = image.topic_by_id(replica.topic_id) else { return };
-        let directory =
-            self.online_directories().find(|it| it.directory_id() == log.directory_id());
-        if let Some(directory) = directory {
-            partition.salvage(directory, is_tiered(&topic.configs)).await;
+        if state.leader == Some(self.context.node) {
+            let topic = image.topic_by_id(replica.topic_id);
+            partition.salvage(topic.is_some_and(|it| is_tiered(&it.configs))).await;
+        } else if state.leader.is_some()
+            && let Err(error) = log.forgo_salvage().await
+        {
+            tracing::warn!(partition = %replica.topic_partition, %error, "the log is in sync, but its files that are set aside cannot be renamed");
         }
     }
 

@@ -112,7 +112,7 @@ impl Replicas {
         self.misplaced.note(self.context.node, &replica, lies_in);
         let Some(partition) = hosted else { return };
         self.forget_earlier_places(image, &partition).await;
-        self.salvage_if_elected(image, &replica, &partition).await;
+        self.settle_salvage(image, &replica, &partition).await;
         self.trust_if_in_sync(&replica, &partition).await;
         partition.apply(Registration::of(image, &replica.partition)).await;
         let index = replica.topic_partition.partition;

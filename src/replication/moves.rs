@@ -216,6 +216,8 @@ impl Replicas {
             Ok(copied) if copied > NEARLY_ALL_BYTES => {
                 Step::Copied(self.context.clock.monotonic().since(began))
             }
+            // The copy lacks the segments that are set aside, and they would go with the old folder.
+            Ok(_) if partition.log().has_salvageable() => Step::Failed,
             Ok(_) => self.complete_move(&partition, directory, &future).await,
             Err(error) => {
                 tracing::warn!(partition = %name, %error, "cannot copy to the other directory");

@@ -111,3 +111,54 @@ fn replica_with_the_most_left_leads_if_all_have_lost_their_oldest_segments() {
     };
     eventually("all have what broker 1 had left", || (1..=3).all(has_all).then_some(()));
 }
+
+fn keys(cluster: &Cluster, count: usize) -> Vec<String> {
+    let line = format!(
+        "console-consumer --topic {TOPIC} --partition 0 --offset earliest --max-messages {count} --timeout-ms 60000 \
+         --property print.offset=true --property print.key=true --property print.value=false"
+    );
+    cluster.ottla(&line.split(' ').collect::<Vec<_>>()).lines().map(str::to_owned).collect()
+}
+
+#[test]
+fn only_replica_serves_all_that_lies_around_its_missing_segments() {
+    let mut cluster = Cluster::start(1, "");
+    cluster.create_topic(TOPIC, 1, 1, &[("segment.bytes", "1048576")]);
+    fill(&cluster);
+    let mut left = keys(&cluster, 500);
+    cluster.terminate(1);
+    let files = segments(&cluster, 1);
+    let base = |index: usize| -> usize {
+        files[index].file_stem().unwrap().to_str().unwrap().parse().unwrap()
+    };
+    for index in [2, 0] {
+        fs::remove_file(&files[index]).unwrap();
+        left.drain(base(index)..base(index + 1));
+    }
+    cluster.spawn(1);
+    cluster.await_in_sync(TOPIC, 1);
+    assert_eq!(keys(&cluster, left.len()), left);
+}
+
+#[test]
+fn partition_waits_for_a_copied_segment_if_each_replica_lacks_what_another_has() {
+    let mut cluster = Cluster::start(3, "");
+    cluster.create_topic(TOPIC, 1, 3, &[("segment.bytes", "1048576")]);
+    fill(&cluster);
+    cluster.await_in_sync(TOPIC, 3);
+    let all = keys(&cluster, 500);
+    (1..=3).for_each(|node| cluster.terminate(node));
+    let first = segments(&cluster, 1).remove(0);
+    let saved = fs::read(&first).unwrap();
+    for (node, index) in [(1, 0), (2, 3), (3, 3)] {
+        fs::remove_file(&segments(&cluster, node)[index]).unwrap();
+    }
+    (1..=3).for_each(|node| cluster.spawn(node));
+    let has_explained = |node| cluster.node(node).log_output().contains("are missing here");
+    eventually("the brokers to name their gaps", || (1..=3).all(has_explained).then_some(()));
+    cluster.terminate(1);
+    fs::write(first, saved).unwrap();
+    cluster.spawn(1);
+    cluster.await_in_sync(TOPIC, 3);
+    assert_eq!(keys(&cluster, 500), all);
+}

@@ -10,7 +10,7 @@ use std::time::SystemTime;
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
 
-use ottla_log::{LOCK, META_PROPERTIES};
+use ottla_log::{LOCK, META_PROPERTIES, SALVAGEABLE};
 
 /// Names in a data directory that are not copied with the rest. Without the marker of a running
 /// node, a restored directory never counts as one whose page cache has survived (rule `unclean`).
@@ -43,7 +43,9 @@ pub(super) fn of_data(directory: &Path) -> anyhow::Result<Listing> {
     list(directory, |path| {
         let name = path.file_name().and_then(|name| name.to_str());
         let is_wanted = |name: &str| {
-            !LEFT_OUT.contains(&name) && !DISCARDED.iter().any(|ending| name.ends_with(ending))
+            let is_discarded = DISCARDED.iter().any(|ending| name.ends_with(ending));
+            let may_come_back = name.contains(SALVAGEABLE) && name.ends_with(".damaged");
+            !LEFT_OUT.contains(&name) && (!is_discarded || may_come_back)
         };
         if name.is_some_and(is_wanted) {
             fs::metadata(path)

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use crate::machine::directories::lacks_directory;
+use crate::machine::partial_log::PartialLog;
 use crate::machine::situation::{LogEnds, ReportedLogEnd};
 use ottla_metadata::{Image, Partition, election};
 use ottla_types::{LeaderEpoch, NodeId, Offset};
@@ -13,12 +14,28 @@ pub(super) struct Candidate {
     pub(super) node: NodeId,
     /// The last epoch and the log end. Greater is better.
     pub(super) end: (LeaderEpoch, Offset),
-    /// See [`ReportedLogEnd::salvageable`].
-    salvageable: i64,
+    /// See [`ReportedLogEnd::partial`].
+    partial: Option<PartialLog>,
     /// True if this is the log that was last in the ISR or ELR, or what is left of it.
     pub(super) was_in_sync: bool,
     /// True if the log is where the replica's was, and stands in for no other.
     is_same_log: bool,
+}
+
+impl Candidate {
+    /// True if the log was in sync, and knows of no loss.
+    fn is_whole(&self) -> bool {
+        self.was_in_sync && self.partial.is_none() && self.end.0 != LeaderEpoch::NONE
+    }
+
+    /// True if the log has lost synced records, and is no stand-in.
+    pub(super) fn is_partial(&self) -> bool {
+        self.is_same_log && self.partial.is_some()
+    }
+
+    fn behind_gap(&self) -> PartialLog {
+        self.partial.unwrap_or_default()
+    }
 }
 
 /// Returns the replicas whose logs are compared: those of brokers in service.
@@ -55,8 +72,8 @@ pub(super) fn candidates(
         // wrong disk. Even a lone replica would then assign acknowledged offsets again.
         let is_same_log = is_in_place && !end.is_stand_in;
         let was_in_sync = partition.last_known_elr.contains(&node) && is_same_log;
-        let (end, salvageable) = ((end.last_epoch, end.log_end), end.salvageable);
-        candidates.push(Candidate { node, end, salvageable, was_in_sync, is_same_log });
+        let (end, partial) = ((end.last_epoch, end.log_end), end.partial);
+        candidates.push(Candidate { node, end, partial, was_in_sync, is_same_log });
     }
     Some(candidates)
 }
@@ -80,6 +97,9 @@ pub(super) fn away<'a>(
 pub(super) fn are_enough(image: &Image, partition: &Partition, candidates: &[Candidate]) -> bool {
     let members = candidates.iter().filter(|it| it.was_in_sync);
     let Some((members_epoch, members_end)) = members.map(|it| it.end).max() else { return false };
+    if risks_salvageable(image, partition, candidates) {
+        return false;
+    }
     let mut away = away(image, partition, candidates);
     if members_epoch == LeaderEpoch::NONE {
         ottla_types::reached!("controller: the last in-sync logs are all blank");
@@ -95,13 +115,27 @@ pub(super) fn are_enough(image: &Image, partition: &Partition, candidates: &[Can
     !away.any(|node| partition.last_known_elr.contains(&node))
 }
 
-/// Of logs that have lost their first segments and end alike, the one that begins first is the longest.
+/// True if the longest log may lack committed records that another replica has set aside, or has in its gap (rule `salvage`).
+fn risks_salvageable(image: &Image, partition: &Partition, candidates: &[Candidate]) -> bool {
+    let Some(leader) = best(candidates) else { return false };
+    // Beside a whole log, the tail of a replica that had left the ISR was not committed.
+    let has_whole = candidates.iter().any(Candidate::is_whole);
+    let mut counted = candidates.iter().filter(|it| it.was_in_sync || !has_whole);
+    let keeps_all = counted.all(|it| it.behind_gap().is_within(leader.end, leader.behind_gap()));
+    let is_anyone_away = away(image, partition, candidates).next().is_some();
+    !keeps_all || (leader.behind_gap().has_gap() && is_anyone_away)
+}
+
+/// Logs are compared up to their first gaps, so that no follower has records in its leader's gap. Then by what lies behind.
 ///
 /// Among equals one that was last in sync: another may have missed a deletion (rule `deletion`). Stand-ins come last. One
 /// that dies before it learns of its election stays a stand-in, and the partition would wait for an administrator.
-pub(super) fn longest(candidates: &[Candidate]) -> Option<NodeId> {
+fn best(candidates: &[Candidate]) -> Option<&Candidate> {
     candidates
         .iter()
-        .min_by_key(|it| Reverse((it.end, it.salvageable, it.was_in_sync, it.is_same_log)))
-        .map(|it| it.node)
+        .min_by_key(|it| Reverse((it.end, it.behind_gap(), it.was_in_sync, it.is_same_log)))
+}
+
+pub(super) fn longest(candidates: &[Candidate]) -> Option<NodeId> {
+    best(candidates).map(|it| it.node)
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::machine::mirror_command::AlterMirrors;
+use crate::machine::partial_log::PartialLog;
 use ottla_metadata::{
     AccessRecord, Cause, ConfigResource, Endpoint, FeatureRange, LeaderRecoveryState,
 };
@@ -163,14 +164,14 @@ pub enum Command {
     Balance(BalanceStep),
     /// Change mirrors and their topics. Since version 7 of the RPC between nodes. Answer: Done.
     AlterMirrors(AlterMirrors),
-    /// As [`Command::ReportLogEnds`], for logs whose first segments are lost. A node before version 8 of the RPC between
+    /// As [`Command::ReportLogEnds`], but some logs may have lost segments. A node before version 8 of the RPC between
     /// nodes is sent that command instead. Answer: Done.
     ReportPartialLogs {
         node_id: NodeId,
         /// The broker's registration.
         broker_epoch: BrokerEpoch,
-        /// Each log, with the number of offsets that its remaining segments span.
-        logs: Vec<(LogEnd, i64)>,
+        /// Each log, with what is left behind its loss if it has one.
+        logs: Vec<(LogEnd, Option<PartialLog>)>,
     },
 }
 

@@ -18,6 +18,7 @@
 //! - `once`: clients' commands are carried out once, however often they are sent
 //! - `elect_leaders`: elections on request, and the return of preferred leaders
 //! - `tick`: work that is due as time passes; `recovery`: leaders for lost partitions, from their `candidates`
+//! - `partial_log`: what a candidate has left behind a loss
 //! - `first_leaders`: the first leaders of partitions that were taken over from Kafka
 //! - `decision`: the consequences of a command; `draft`: a decision under construction; `settings`: the settings that elections depend on
 //!
@@ -51,6 +52,7 @@ mod first_leaders;
 mod mirror_command;
 mod mirrors;
 mod once;
+mod partial_log;
 mod reassign;
 mod recovery;
 mod remote_topic;
@@ -86,6 +88,7 @@ pub use directories::is_dispensable;
 pub use first_leaders::awaited_brokers;
 pub use mirror_command::{AlterMirrors, FollowedTopic, NewMirroredTopic, SealedEnd};
 pub use once::decide_once;
+pub use partial_log::PartialLog;
 pub use reply::{
     AlteredConfig, AlteredPartition, ControllerRefusal, CreatedPartitions, CreatedTopic,
     DeletedTopic, ElectedLeader, ReassignedPartition, Reply, TopicSummary,
@@ -127,7 +130,7 @@ pub fn decide(situation: &Situation<'_>, command: Command) -> Decision {
             allocate_producer_ids(situation, node_id, broker_epoch)
         }
         Command::ReportLogEnds { node_id, broker_epoch, logs } => {
-            let logs = logs.into_iter().map(|log| (log, 0)).collect();
+            let logs = logs.into_iter().map(|log| (log, None)).collect();
             recovery::report(situation, node_id, broker_epoch, logs)
         }
         Command::ReportPartialLogs { node_id, broker_epoch, logs } => {

@@ -5,6 +5,7 @@ use crate::machine::candidates::{are_enough, candidates, longest, reported_end, 
 use crate::machine::directories::{DirectoryLoads, lacks_directory, usable};
 use crate::machine::draft::Draft;
 use crate::machine::fencing::current;
+use crate::machine::partial_log::PartialLog;
 use crate::machine::settings::Settings;
 use crate::machine::{
     ControllerRefusal, Decision, LogEnd, LogEnds, Note, Reply, ReportedLogEnd, Situation,
@@ -22,7 +23,7 @@ pub(super) fn report(
     situation: &Situation<'_>,
     node: NodeId,
     epoch: BrokerEpoch,
-    logs: Vec<(LogEnd, i64)>,
+    logs: Vec<(LogEnd, Option<PartialLog>)>,
 ) -> Decision {
     let mut draft = Draft::default();
     let known = match current(situation, node, epoch) {
@@ -34,7 +35,7 @@ pub(super) fn report(
         return draft.reply(Reply::refused(ErrorCode::InvalidRequest, message));
     }
     let mut loads = DirectoryLoads::of(situation.image);
-    for (log, salvageable) in logs {
+    for (log, partial) in logs {
         let found = situation.image.topic_by_id(log.topic_id);
         let Some((topic, partition)) =
             found.and_then(|topic| Some((topic, topic.partition(log.partition)?)))
@@ -55,8 +56,8 @@ pub(super) fn report(
         }
         let known = situation.liveness.log_ends(topic.id, index);
         let mut ends = known.cloned().unwrap_or_default();
-        ends.insert(node, ReportedLogEnd::new(&log, epoch, salvageable));
-        draft.notes.push(Note::LogEnd { node_id: node, broker_epoch: epoch, log, salvageable });
+        ends.insert(node, ReportedLogEnd::new(&log, epoch, partial));
+        draft.notes.push(Note::LogEnd { node_id: node, broker_epoch: epoch, log, partial });
         recover(situation, &mut draft, &mut loads, (topic, index, partition), &ends);
     }
     draft.reply(Reply::Done)
@@ -108,7 +109,9 @@ fn recover(
     }
     let image = situation.image;
     let Some(candidates) = candidates(image, partition, ends) else { return };
-    let elected = if image.awaits_first_leader(topic.id, index) {
+    // Partial logs that end alike are not in sync with each other.
+    let is_first = image.awaits_first_leader(topic.id, index);
+    let elected = if is_first && !candidates.iter().any(|it| it.is_partial()) {
         first_leaders::elect(situation, topic, partition, &candidates)
     } else {
         let is_due = are_enough(image, partition, &candidates);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::machine::command::LogEnd;
+use crate::machine::partial_log::PartialLog;
 use ottla_metadata::{FeatureRange, Image};
 use ottla_types::machine::Now;
 use ottla_types::{
@@ -102,15 +103,19 @@ pub struct ReportedLogEnd {
     pub broker_epoch: BrokerEpoch,
     /// True if the log has taken the place of a missing one, and has not been in sync since.
     pub is_stand_in: bool,
-    /// The number of offsets that are left of a log whose first segments are lost. Otherwise 0.
-    pub salvageable: i64,
+    /// What is left behind the loss, if the log has lost synced records.
+    pub partial: Option<PartialLog>,
 }
 
 impl ReportedLogEnd {
-    pub(super) fn new(log: &LogEnd, broker_epoch: BrokerEpoch, salvageable: i64) -> Self {
+    pub(super) fn new(
+        log: &LogEnd,
+        broker_epoch: BrokerEpoch,
+        partial: Option<PartialLog>,
+    ) -> Self {
         let is_stand_in = log.log_end < Offset::ZERO;
         let log_end = if is_stand_in { LogEnd::of_stand_in(log.log_end) } else { log.log_end };
-        Self { last_epoch: log.last_epoch, log_end, broker_epoch, is_stand_in, salvageable }
+        Self { last_epoch: log.last_epoch, log_end, broker_epoch, is_stand_in, partial }
     }
 }
 
@@ -135,8 +140,8 @@ pub enum Note {
         /// The broker's registration.
         broker_epoch: BrokerEpoch,
         log: LogEnd,
-        /// See [`ReportedLogEnd::salvageable`].
-        salvageable: i64,
+        /// See [`ReportedLogEnd::partial`].
+        partial: Option<PartialLog>,
     },
     /// The partition has a leader again, has become lost, or is gone: the reports about it so far no longer count.
     Settled {
@@ -156,9 +161,9 @@ impl Liveness {
             Note::Fenced { node_id } => {
                 self.unfenced_since.remove(&node_id);
             }
-            Note::LogEnd { node_id, broker_epoch, log, salvageable } => {
+            Note::LogEnd { node_id, broker_epoch, log, partial } => {
                 let key = TopicIdPartition { topic_id: log.topic_id, partition: log.partition };
-                let end = ReportedLogEnd::new(&log, broker_epoch, salvageable);
+                let end = ReportedLogEnd::new(&log, broker_epoch, partial);
                 self.log_ends.entry(key).or_default().insert(node_id, end);
             }
             Note::Settled { topic_id, partition } => {

@@ -158,7 +158,7 @@ fn partial_logs_reach_an_older_controller_as_log_ends() {
     let Command::ReportLogEnds { node_id, broker_epoch, logs } = ends.command.clone() else {
         unreachable!()
     };
-    let logs = logs.into_iter().map(|log| (log, 3)).collect();
+    let logs = logs.into_iter().map(|log| (log, Some(Default::default()))).collect();
     let command = Command::ReportPartialLogs { node_id, broker_epoch, logs };
     let both = [Submission { command, ..ends.clone() }, ends].map(PeerRequest::Submit);
     for version in 5..=8 {

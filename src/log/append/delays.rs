@@ -23,7 +23,7 @@ impl Log {
     }
 
     /// Notes that the records before `end` may be flagged. Must precede their publication.
-    pub(super) fn raise_flagged_end(&self, end: Offset) {
+    pub(crate) fn raise_flagged_end(&self, end: Offset) {
         self.ends.flagged_end.fetch_max(end.0, Ordering::AcqRel);
     }
 

@@ -103,7 +103,7 @@ impl Log {
     }
 
     /// True if it holds no local record.
-    fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.local_log_start_offset() == self.log_end_offset()
     }
 
@@ -152,7 +152,7 @@ impl Log {
     }
 
     /// Writes and publishes batches from the leader of `epoch` behind the log's end.
-    fn take_batches(
+    pub(crate) fn take_batches(
         &self,
         writer: &mut Writer,
         records: &Bytes,

@@ -41,6 +41,11 @@ impl DamageNotes {
         }
     }
 
+    /// True if only the previous run's process has died: all that it wrote should be there, synced or not.
+    pub(crate) fn was_killed(&self) -> bool {
+        matches!(self.previous_run, PreviousRun::ProcessDied { .. })
+    }
+
     /// Returns how the previous run ended, or that it counts as unclean if damage was found.
     pub(crate) fn previous_run(&self) -> PreviousRun {
         if *self.is_noted.lock() { self.previous_run.damaged() } else { self.previous_run }

@@ -5,7 +5,7 @@
 //!   reserve
 //! - `kafkas`: recognises what Kafka wrote
 //! - `marker`: tells how the last run ended; `damage`: notes what opening finds before it is repaired
-//! - `salvage`: keeps the rest of a log whose first segments are gone; `gone`: missing folders, and their stand-ins
+//! - `gone`: missing folders, and their stand-ins
 //! - `old_copy`: recognises a copy from before the broker's last run; `restored`: a snapshot of any age
 //! - `strays`: logs whose topics the metadata does not know
 //! - `meta_properties`: names the directory's owner; `new_cluster`: makes a copy a cluster of its
@@ -51,7 +51,6 @@ pub(crate) mod opening;
 pub(crate) mod recovery;
 mod restored;
 pub(crate) mod room;
-pub(crate) mod salvage;
 pub(crate) mod strays;
 pub(crate) mod tail;
 pub(crate) mod to_open;

@@ -387,6 +387,7 @@ fn logs_found(
             config: TopicConfig::default(),
             stored: stored.remove(&id),
             catalog_lost,
+            may_salvage: !is_metadata,
             cache_only: false,
         });
     }

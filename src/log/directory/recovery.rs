@@ -20,6 +20,7 @@ use crate::known::owner::LogOwner;
 use crate::known::producers::{Forgotten, Producers};
 use crate::known::recovery_summary::RecoverySummary;
 use crate::known::removed::RemovedTombstones;
+use crate::known::salvageable::SalvageableFile;
 use crate::known::transactions::{AbortedTransaction, Transactions};
 use crate::partition_log::{Log, LogParts, OutdatedFile, Starts};
 use crate::replace::swap::finish_swaps;
@@ -38,6 +39,7 @@ pub(crate) fn recover(
     damage: &DamageNotes,
 ) -> Result<Arc<Log>, StorageError> {
     let brought = || StoredLog { owner: Some(LogOwner::nobody()), ..StoredLog::default() };
+    let mut is_unknown = log.catalog_lost || log.stored.is_none();
     let mut stored = log.stored.take().unwrap_or_else(brought);
     let path = log.path.join(STAND_IN);
     if is_of_empty_stand_in(&stored)
@@ -45,10 +47,11 @@ pub(crate) fn recover(
     {
         ottla_types::reached!("log: a missing folder replaces its empty stand-in");
         // The missing folder was put back. Its first segment may begin anywhere.
-        stored.progress = None;
+        (stored.progress, is_unknown) = (None, true);
     }
     finish_swaps(shared, &log, &stored, stored.progress.is_some())?;
-    let mut recovery = Recovery::new(shared, &log, stored, damage);
+    let mut recovery =
+        Recovery { is_loss: is_unknown, ..Recovery::new(shared, &log, stored, damage) };
     recovery.read_files()?;
     recovery.finish(log)
 }
@@ -83,10 +86,14 @@ struct Recovery<'a> {
     /// The offset at which the log was cut, and the number of bytes that this removed.
     cut_at: Offset,
     cut_bytes: u64,
-    /// If the cut leaves the log empty: how far the segments behind it go without a gap.
-    salvageable_end: Option<Offset>,
-    /// The time of all incidents, and in the names of the files that are set aside with them.
-    began: TimestampMs,
+    /// True if a cut is more than the end of what was not synced, or nothing tells the two apart.
+    is_loss: bool,
+    may_salvage: bool,
+    /// True if the file ends within the batch at the cut.
+    is_torn: bool,
+    /// True if an earlier start has found a loss. Segments that do not fit may then be copies from another replica.
+    awaits_salvage: bool,
+    salvageable: BTreeSet<SalvageableFile>,
 }
 
 impl<'a> Recovery<'a> {
@@ -135,8 +142,11 @@ impl<'a> Recovery<'a> {
             incidents: Incidents::from_stored(std::mem::take(&mut stored.incidents)),
             cut_at: Offset(progress.recovery_point),
             cut_bytes: 0,
-            salvageable_end: None,
-            began: shared.clock.wall(),
+            is_loss: false,
+            may_salvage: log.may_salvage,
+            is_torn: false,
+            awaits_salvage: false,
+            salvageable: BTreeSet::new(),
             stored,
         }
     }
@@ -144,6 +154,7 @@ impl<'a> Recovery<'a> {
     /// Reads the segments, from the lowest on.
     fn read_files(&mut self) -> Result<(), StorageError> {
         let bases = self.list()?;
+        self.awaits_salvage = !self.salvageable.is_empty();
         if self.summary.rebuilt {
             self.derive_starts(bases.first().copied().unwrap_or(Offset::ZERO));
             if bases.first().is_some_and(|first| *first > self.local_start) {
@@ -154,7 +165,6 @@ impl<'a> Recovery<'a> {
         let bases = self.without_strangers(bases)?;
         let last_stored = self.stored.segments.last_key_value().map(|(&base, _)| base);
         let mut missing = self.missing(&bases).into_iter().peekable();
-        let mut behind_cut = Vec::new();
         for (index, &base) in bases.iter().enumerate() {
             let segment = Segment::open(&self.shared.disk, &self.path, base)?;
             let ends_below_start =
@@ -178,18 +188,12 @@ impl<'a> Recovery<'a> {
             }
             if self.summary.truncated.is_some() {
                 ottla_types::reached!("log: recovery sets aside a segment behind a cut");
-                self.cut_bytes += segment.file_bytes()?;
-                self.extend_salvageable(&segment)?;
-                behind_cut.push(segment.path().to_owned());
+                self.set_aside_behind_cut(&segment)?;
                 continue;
             }
             let entry = self.stored.segments.get(&base).cloned();
             let sealed_long_ago = entry.is_some() && last_stored != Some(base);
             self.take(Arc::new(segment), entry, sealed_long_ago)?;
-        }
-        // Only after all reading, which may take long: a later start would not salvage what this one has set aside.
-        for path in behind_cut {
-            self.shared.set_aside_file(&path, self.began)?;
         }
         missing.next().map_or(Ok(()), |gone| self.cut_at_missing(gone))
     }
@@ -214,27 +218,22 @@ impl<'a> Recovery<'a> {
         self.tail.epochs = EpochHistory::from_entries(known.copied());
     }
 
-    /// If all replicas have lost their first segments, the one whose later ones reach furthest is elected. It would be cut
-    /// again at a second gap, so nothing behind that counts.
-    fn extend_salvageable(&mut self, segment: &Segment) -> Result<(), StorageError> {
-        let base = segment.base_offset();
-        let goes_on = self.salvageable_end.map_or(base > self.cut_at, |end| base == end);
-        if !goes_on || !self.is_empty() {
-            return Ok(());
-        }
+    /// True if what lies behind the cut can be taken back later.
+    fn salvages(&self) -> bool {
+        self.may_salvage && (self.is_loss || self.awaits_salvage)
+    }
+
+    fn set_aside_behind_cut(&mut self, segment: &Segment) -> Result<(), StorageError> {
         let file_bytes = segment.file_bytes()?;
-        let entry = self.stored.segments.get(&base);
-        let end = match entry.filter(|it| u64::try_from(it.size_bytes) == Ok(file_bytes)) {
-            Some(entry) => Offset(entry.next_offset),
-            None => {
-                // An unreadable batch ends it too. The log must open, to be fetched again.
-                while let Ok(batch) = check_batch(segment, file_bytes, None) {
-                    segment.publish(&batch.header);
-                }
-                segment.next_offset()
-            }
-        };
-        self.salvageable_end = Some(end);
+        self.cut_bytes += file_bytes;
+        if !self.salvages() || file_bytes == 0 {
+            return self.shared.set_aside_file(segment.path()).map(drop);
+        }
+        let entry = self.stored.segments.get(&segment.base_offset());
+        let entry = entry.filter(|it| u64::try_from(it.size_bytes) == Ok(file_bytes));
+        let end = entry.map(|it| Offset(it.next_offset));
+        let known = end.and_then(|end| self.tail.epochs.epoch_at(end.plus(-1))).zip(end);
+        self.salvageable.extend(self.shared.set_aside_salvageable(segment, known)?);
         Ok(())
     }
 
@@ -250,8 +249,10 @@ impl<'a> Recovery<'a> {
             if entry.name.ends_with(DELETED_SUFFIX) {
                 self.shared.discard_later(self.path.join(&entry.name), Duration::ZERO);
             } else if entry.name.ends_with(DAMAGED_SUFFIX) {
-                warn_of_damaged(&self.path.join(&entry.name));
-                self.outdated.extend(OutdatedFile::of(self.path.join(&entry.name)));
+                let path = self.path.join(&entry.name);
+                warn_of_damaged(&path);
+                self.salvageable.extend(SalvageableFile::of(&path));
+                self.outdated.extend(OutdatedFile::of(path));
             } else if entry.name == START_FILE {
                 let read = StartFile::read(&**disk, &self.path);
                 // With a catalog, an unreadable file is simply written again.
@@ -281,7 +282,7 @@ impl<'a> Recovery<'a> {
         bases.retain(|base| !strangers.contains(base));
         for base in strangers {
             let segment = Segment::open(&self.shared.disk, &self.path, base)?;
-            if base < self.local_start {
+            if base < self.local_start && !self.awaits_salvage {
                 self.shared.discard_file(segment.path(), Duration::ZERO)?;
             } else {
                 ottla_types::reached!("log: recovery sets aside an unlisted segment");
@@ -299,10 +300,6 @@ impl<'a> Recovery<'a> {
         let stored = self.stored.segments.iter();
         let gone = stored.filter(|(base, entry)| !bases.contains(base) && has_records(entry));
         gone.map(|(&base, _)| base).collect()
-    }
-
-    fn is_empty(&self) -> bool {
-        self.segments.iter().all(|segment| segment.size_bytes() == 0)
     }
 
     fn log_end(&self) -> Offset {
@@ -341,21 +338,28 @@ impl<'a> Recovery<'a> {
         if self.summary.lost_below_recovery_point || log_end < self.recovery_point {
             tracing::error!(log = %self.name, at = %log_end, %reason, "the log is corrupt or lacks a segment: the rest is truncated");
             self.damage.lost()?;
+            self.is_loss = true;
         } else {
             tracing::warn!(log = %self.name, at = %log_end, %reason, "the end of the log is incomplete and is truncated");
+            // Without a segment before the cut, the log was about to be emptied.
+            self.is_loss |= self.damage.was_killed() && !self.segments.is_empty();
             if !torn {
                 self.damage.lost_unsynced()?;
             }
         }
-        self.cut_at = log_end;
+        (self.cut_at, self.is_torn) = (log_end, torn);
         self.summary.truncated = Some(reason);
         Ok(())
     }
 
     /// Sets aside a file that does not belong to the log.
     fn set_aside(&mut self, segment: &Segment, why: &str) -> Result<(), StorageError> {
+        if self.awaits_salvage {
+            self.salvageable.extend(self.shared.set_aside_salvageable(segment, None)?);
+            return Ok(());
+        }
         let bytes = segment.file_bytes()?;
-        let aside = self.shared.set_aside_file(segment.path(), self.began)?;
+        let aside = self.shared.set_aside_file(segment.path())?;
         let reason = format!("{}: {why}; it is now {}", segment.path().display(), aside.display());
         tracing::error!(log = %self.name, %reason, "a file is set aside");
         self.note(
@@ -369,7 +373,8 @@ impl<'a> Recovery<'a> {
     }
 
     fn note(&mut self, kind: IncidentKind, from: Offset, to: Offset, bytes: u64, reason: String) {
-        self.incidents.add(Incident { at: self.began, kind, from, to, bytes, reason });
+        let at = self.shared.clock.wall();
+        self.incidents.add(Incident { at, kind, from, to, bytes, reason });
     }
 
     /// Adds a segment: the part that the catalog knows is trusted, the rest is checked.
@@ -428,6 +433,10 @@ impl<'a> Recovery<'a> {
                 self.note(IncidentKind::Cut, end, end, behind, reason);
             } else {
                 self.cut_bytes += behind;
+                if self.salvages() && !self.is_torn {
+                    let rest = self.shared.keep_unpublished(&segment, self.tail.last_epoch)?;
+                    self.salvageable.extend(rest);
+                }
             }
             segment.cut_file()?;
         }
@@ -547,7 +556,7 @@ impl<'a> Recovery<'a> {
                 transactions: self.tail.transactions,
                 producers: self.tail.producers,
                 moving_to: self.stored.moving_to,
-                owner: self.stored.owner,
+                owner: self.stored.owner.take(),
                 summary: self.summary,
                 incidents: self.incidents,
                 is_stand_in: self.is_stand_in,
@@ -556,6 +565,14 @@ impl<'a> Recovery<'a> {
         opened.ends.stored_high_watermark.store(stored_high_watermark, Ordering::Release);
         opened.ends.durable_epoch.store(durable_epoch, Ordering::Release);
         opened.writer.lock().outdated = self.outdated;
+        if !self.salvageable.is_empty() {
+            // Once the catalog has forgotten those segments, only their names show that they were synced.
+            opened.sync_directory()?;
+            if log_end < self.recovery_point {
+                opened.store_history(&self.stored, self.recovery_point)?;
+            }
+            *opened.salvageable.lock() = self.salvageable;
+        }
         forget_what_is_gone(&opened, &self.stored.segments, &self.stored.aborted)?;
         opened.correct_start_file(self.start_file)?;
         Ok(opened)
@@ -575,14 +592,7 @@ impl<'a> Recovery<'a> {
         };
         let to = self.recovery_point.max(self.cut_at);
         if let Some(reason) = self.summary.truncated.clone() {
-            let has_only_damage = self.is_empty() && self.cut_bytes > 0;
-            let end =
-                self.salvageable_end.unwrap_or(if has_only_damage { self.cut_at } else { to });
-            if end < to {
-                self.note(kind, end, to, 0, format!("{reason}; no segment goes on at {end}"));
-            }
-            // `Log::salvageable_end` reads the last incident.
-            self.note(kind, self.cut_at, end, self.cut_bytes, reason);
+            self.note(kind, self.cut_at, to, self.cut_bytes, reason);
         } else if self.summary.lost_below_recovery_point {
             let reason = format!("the log ends at {log_end}, {to} was on the device");
             self.note(kind, log_end, to, 0, reason);

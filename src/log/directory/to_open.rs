@@ -15,6 +15,8 @@ pub(crate) struct LogToOpen {
     pub(crate) stored: Option<StoredLog>,
     /// True if the directory had a catalog that is gone.
     pub(crate) catalog_lost: bool,
+    /// False for the metadata log and the copy of a move, which never go on behind a gap (rule `salvage`).
+    pub(crate) may_salvage: bool,
     /// True if data beyond the recovery point may be in the page cache only, and count as clean
     /// there: an earlier process wrote it, and its sync may have failed.
     pub(crate) cache_only: bool,

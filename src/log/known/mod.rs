@@ -7,7 +7,7 @@
 //!   `verification`: producers that are about to enter a transaction
 //! - `index`: the positions of a segment's batches; `read_ends`: the ends of recent reads
 //! - `incidents`: the reasons why a log was cut, rebuilt or found damaged
-//! - `recovery_summary`: the findings of opening a log
+//! - `recovery_summary`: the findings of opening a log; `salvageable`: what is left behind a loss
 //! - `removed`: the tombstones that compaction has removed
 //! - `owner`: the cluster that a log belongs to
 //! - `names`: the names of directories
@@ -22,5 +22,6 @@ pub mod producers;
 pub(crate) mod read_ends;
 pub(crate) mod recovery_summary;
 pub(crate) mod removed;
+pub(crate) mod salvageable;
 pub mod transactions;
 pub(crate) mod verification;

@@ -169,6 +169,7 @@ pub(crate) fn futures_found(
             config: TopicConfig::default(),
             stored: stored.remove(&id),
             catalog_lost: false,
+            may_salvage: false,
             cache_only: false,
         });
     }

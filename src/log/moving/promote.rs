@@ -129,6 +129,7 @@ impl LogDirectory {
             config: TopicConfig::clone(&source.config()),
             stored: Some(stored),
             catalog_lost: false,
+            may_salvage: false,
             // This process wrote or rewrote all of it, and its syncs have not failed.
             cache_only: false,
         };

@@ -128,7 +128,15 @@ impl Segment {
         directory: &Path,
         base_offset: Offset,
     ) -> Result<Self, StorageError> {
-        let path = directory.join(file_name(base_offset));
+        Self::open_at(disk, directory.join(file_name(base_offset)), base_offset)
+    }
+
+    /// The same, for a file of any name.
+    pub(crate) fn open_at(
+        disk: &Arc<dyn Disk>,
+        path: PathBuf,
+        base_offset: Offset,
+    ) -> Result<Self, StorageError> {
         let file =
             open_unshared(disk, &path, COPY_SUFFIX).map_err(StorageError::io("open", &path))?;
         Ok(Self::over(file, path, base_offset))

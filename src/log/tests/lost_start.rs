@@ -42,30 +42,7 @@ fn missing_first_segment_is_noticed_also_in_a_log_that_an_older_release_wrote() 
         after.disk.remove_file(log.sealed_segments()[0].path()).unwrap();
         let (found, start) = (rebuilt(&after.kill()), log.log_start_offset());
         assert_eq!((found.log_start_offset(), found.log_end_offset()), (start, start));
-        assert_eq!(found.salvageable_end(), Some(log.log_end_offset()));
-    }
-}
-
-#[tokio::test]
-async fn partial_log_offers_only_what_it_would_lead_with() {
-    for has_lost_catalog in [false, true] {
-        for removed in [&[0][..], &[0, 1], &[0, 2], &[0, 4]] {
-            let world = World::new();
-            let (_directory, log) = retained(&world);
-            // The catalog does not know this one.
-            log.append_as_leader(batch(3), LeaderEpoch(1), AppendOrigin::Client).unwrap();
-            let (after, mut segments) = (world.kill(), log.sealed_segments().to_vec());
-            segments.push(log.active());
-            for index in removed {
-                after.disk.remove_file(segments[*index].path()).unwrap();
-            }
-            let (directory, found) = reopen(&after, has_lost_catalog);
-            let offered = (found.salvageable_end(), found.salvageable_offsets().await.unwrap());
-            let led = directory.salvage(found, false).await.unwrap();
-            let (start, end) = (led.log_start_offset(), led.log_end_offset());
-            assert!(start < end, "{removed:?}, {has_lost_catalog}");
-            assert_eq!(offered, (Some(end), end.0 - start.0), "{removed:?}, {has_lost_catalog}");
-        }
+        assert_eq!(found.remains().map(|it| it.end()), Some(log.log_end_offset()));
     }
 }
 
@@ -77,7 +54,7 @@ fn log_with_only_a_damaged_first_segment_offers_nothing() {
     directory.checkpoint_blocking().unwrap();
     let after = world.kill();
     after.disk.write_atomic(log.active().path(), b"rot").unwrap();
-    assert_eq!(reopen(&after, false).1.salvageable_end(), Some(Offset::ZERO));
+    assert_eq!(reopen(&after, false).1.remains().map(|it| it.end()), Some(Offset::ZERO));
 }
 
 #[test]
@@ -87,7 +64,7 @@ fn corrupt_start_file_is_no_evidence_of_retention() {
     world.disk.write_atomic(&log.path().join(START_FILE), b"rot").unwrap();
     let found = rebuilt(&world.kill());
     assert_eq!(found.local_log_start_offset(), Offset::ZERO);
-    assert_eq!(found.salvageable_end(), Some(log.log_end_offset()));
+    assert_eq!(found.remains().map(|it| it.end()), Some(log.log_end_offset()));
 }
 
 #[test]

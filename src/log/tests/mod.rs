@@ -23,6 +23,7 @@
 //! - `mending`: a copy with what is missing, while everything around fails
 //! - `restarting`: crashes, recovery, markers
 //! - `lost_start`: where a log starts without its catalog
+//! - `salvaging`: the records behind missing segments and corrupt batches
 //! - `stand_ins`: logs whose folders are gone
 //! - `slow_disk`: appends and cached reads wait for no sync and no read of the disk
 //! - `races`: what other threads see and do while a change waits for the disk
@@ -57,6 +58,7 @@ mod replacing;
 mod reserving;
 mod restarting;
 mod rolling;
+mod salvaging;
 mod slow_disk;
 mod stand_ins;
 mod tiering;

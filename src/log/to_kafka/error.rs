@@ -18,6 +18,10 @@ pub enum StageError {
     #[error("{0} was moving to a directory that log.dirs does not name: name that directory again")]
     Moving(TopicPartition),
     #[error(
+        "{0} has lost segments, and its later ones are set aside: start Ottla, and wait until this replica is in sync"
+    )]
+    Partial(TopicPartition),
+    #[error(
         "{log} has its records from offset {from} to {last} only in remote storage, where Kafka cannot read them: start \
          Ottla, and give them up with remote.storage.enable=false and remote.log.delete.on.disable=true, or copy \
          the topic into one without tiering"

@@ -87,6 +87,12 @@ impl Staging {
         if let Some(log) = logs.iter().find(|log| log.moving_to().is_some()) {
             return Err(StageError::Moving(log.topic_partition().clone()));
         }
+        let is_partial = |log: &crate::partition_log::Log| {
+            log.remains().is_some_and(|it| it.end() > log.log_end_offset())
+        };
+        if let Some(log) = logs.iter().find(|log| is_partial(log)) {
+            return Err(StageError::Partial(log.topic_partition().clone()));
+        }
         if let Some(log) = logs.iter().find(|log| log.starts().has_remote()) {
             let (from, last) = (log.log_start_offset(), log.local_log_start_offset().plus(-1));
             return Err(StageError::Remote { log: log.topic_partition().clone(), from, last });

@@ -34,6 +34,6 @@ pub(crate) mod log_start;
 mod outdated;
 pub(crate) mod retention;
 pub(crate) mod rewind;
-mod set_aside;
+pub(crate) mod set_aside;
 pub(crate) mod start_file;
 pub(crate) mod truncate;

@@ -2,6 +2,7 @@
 //! last copy.
 
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -55,7 +56,8 @@ impl Log {
             // A truncation changes the segment that has `offset`, and only removes the later ones.
             let is_removed = segment.base_offset() > offset;
             if !is_removed || disk.hard_link(segment.path(), &aside).is_err() {
-                copy(disk, segment, position, &aside).map_err(StorageError::io("write", &aside))?;
+                copy_aside(disk, segment, position..segment.size_bytes(), &aside)
+                    .map_err(StorageError::io("write", &aside))?;
             }
             warn_of_damaged(&aside);
         }
@@ -73,14 +75,20 @@ fn first_batch_from(segment: &Segment, offset: Offset) -> (u64, Offset) {
     found.map_or(whole, |located| (located.position, located.header.base_offset))
 }
 
-fn copy(disk: &dyn Disk, segment: &Segment, from: u64, to: &Path) -> io::Result<()> {
+/// Copies `bytes` of the segment's file. The copy gets its name when it is whole.
+pub(crate) fn copy_aside(
+    disk: &dyn Disk,
+    segment: &Segment,
+    bytes: Range<u64>,
+    to: &Path,
+) -> io::Result<()> {
     // The next start removes what a crash leaves under this name.
     let mut unfinished = to.as_os_str().to_owned();
     unfinished.push(DELETED_SUFFIX);
     let unfinished = PathBuf::from(unfinished);
     let write = || {
         let source = disk.open(segment.path(), OpenMode::Read)?;
-        source.copy_to(from..segment.size_bytes(), &*disk.open(&unfinished, OpenMode::Create)?)?;
+        source.copy_to(bytes, &*disk.open(&unfinished, OpenMode::Create)?)?;
         disk.rename(&unfinished, to)
     };
     write().inspect_err(|_| _ = disk.remove_file(&unfinished))

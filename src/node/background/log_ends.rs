@@ -13,9 +13,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_controller::lifecycle::BrokerLifecycle;
-use ottla_controller::machine::{Command, LogEnd, Reply, awaited_brokers, awaits_log_end};
+use ottla_controller::machine::{
+    Command, LogEnd, PartialLog, Reply, awaited_brokers, awaits_log_end,
+};
 use ottla_controller::{Controller, Submitter};
-use ottla_log::{Log, LogDirectory};
+use ottla_log::{LogDirectory, Remains};
 use ottla_metadata::{Image, MetadataSource};
 use ottla_types::text::first_of;
 use ottla_types::{
@@ -37,6 +39,9 @@ const EXPLAIN_EVERY: Duration = Duration::from_secs(15);
 
 /// The most partitions that a warning names.
 const MOST_NAMED: usize = 10;
+
+/// A log's end, and what is left of the log if it has lost synced records.
+type Report = (LogEnd, Option<Remains>);
 
 /// Reports the log ends of lost partitions.
 pub struct LogEndReports {
@@ -62,8 +67,9 @@ impl LogEndReports {
             versions.borrow_and_update();
             let image = self.metadata.image();
             let mut logs = awaited(&image, self.node_id, &self.directories);
-            let lost: Vec<_> = logs.iter().filter(|log| is_lost(&image, log)).cloned().collect();
-            logs.extend(self.ahead(&image, &mut unchecked));
+            let lost: Vec<_> =
+                logs.iter().filter(|(log, _)| is_lost(&image, log)).cloned().collect();
+            logs.extend(self.ahead(&image, &mut unchecked).into_iter().map(|log| (log, None)));
             drop(image);
             if lost.is_empty() {
                 explain_at = None;
@@ -125,8 +131,19 @@ impl LogEndReports {
         ahead
     }
 
-    fn explain(&self, lost: &[LogEnd]) {
+    fn explain(&self, lost: &[Report]) {
         let image = self.metadata.image();
+        let partial = logs_with_gaps(&image, self.node_id, &self.directories);
+        if !partial.is_empty() {
+            tracing::warn!(
+                "there is no leader for {}: this broker has lost segments, and has set the later ones aside. Start \
+                 all replicas. If each lacks records that another has, stop one, copy the missing segments to it, and \
+                 start it. `ottla leader-election --election-type unclean --all-topic-partitions` goes on with the running \
+                 replica that reaches furthest without a gap, and gives up all that it lacks",
+                first_of(&partial, MOST_NAMED)
+            );
+        }
+        let lost: Vec<_> = lost.iter().filter(|it| !has_gap(it)).map(|(log, _)| log).collect();
         let lacking = lacking_logs(&image, self.node_id, &self.directories);
         if !lacking.is_empty() {
             tracing::warn!(
@@ -139,7 +156,7 @@ impl LogEndReports {
             );
         }
         let awaited = awaited_brokers(&image);
-        if lacking.is_empty() && awaited.is_empty() {
+        if !lost.is_empty() && lacking.is_empty() && awaited.is_empty() {
             let names: Vec<_> = lost.iter().filter_map(|log| name_of(&image, log)).collect();
             tracing::warn!(
                 "there is no leader for {}, because no replica that runs is known to have all records: start \
@@ -170,38 +187,15 @@ impl LogEndReports {
         }
     }
 
-    async fn report(&self, broker_epoch: BrokerEpoch, logs: &[LogEnd]) {
-        let (node_id, mut others, mut partial) = (self.node_id, Vec::new(), Vec::new());
-        for end in logs.iter().cloned() {
-            let Some(log) = self.log_of(&end) else {
-                others.push(end);
-                continue;
-            };
-            match log.salvageable_offsets().await {
-                Ok(0) => others.push(end),
-                Ok(offsets) => partial.push((end, offsets)),
-                Err(error) => {
-                    tracing::warn!(log = %log.topic_partition(), %error, "the segments that were set aside cannot be listed");
-                    others.push(end);
-                }
-            }
-        }
-        if !others.is_empty() {
-            self.submit(Command::ReportLogEnds { node_id, broker_epoch, logs: others }).await;
-        }
-        if !partial.is_empty() {
-            self.submit(Command::ReportPartialLogs { node_id, broker_epoch, logs: partial }).await;
-        }
-    }
-
-    fn log_of(&self, end: &LogEnd) -> Option<Arc<Log>> {
-        let topic = self.metadata.image().topic_by_id(end.topic_id)?.name.clone();
-        let directory = self.directories.iter().find(|it| it.directory_id() == end.directory)?;
-        let log = directory.log(&TopicPartition { topic, partition: end.partition })?;
-        (log.topic_id() == end.topic_id && !directory.is_offline()).then_some(log)
-    }
-
-    async fn submit(&self, command: Command) {
+    async fn report(&self, broker_epoch: BrokerEpoch, logs: &[Report]) {
+        let logs = logs.iter().map(|(log, remains)| {
+            (log.clone(), remains.as_ref().map(|it| PartialLog::of(&it.later, it.later_epoch)))
+        });
+        let command = Command::ReportPartialLogs {
+            node_id: self.node_id,
+            broker_epoch,
+            logs: logs.collect(),
+        };
         let deadline = self.clock.monotonic().plus(PATIENCE);
         match self.controller.submit(command, Submitter::internal(deadline)).await {
             Ok(Reply::Done) => {}
@@ -214,7 +208,8 @@ impl LogEndReports {
 
 /// Names the partitions that have no leader because `node` was last in sync, and lacks the logs that it had.
 pub fn lacking_logs(image: &Image, node: NodeId, directories: &[Arc<LogDirectory>]) -> Vec<String> {
-    let lacking = awaited(image, node, directories).into_iter().filter_map(|log| {
+    let reports = awaited(image, node, directories).into_iter();
+    let lacking = reports.filter(|it| !has_gap(it)).filter_map(|(log, _)| {
         let partition = image.topic_by_id(log.topic_id)?.partition(log.partition)?;
         let is_missing = log.last_epoch == LeaderEpoch::NONE
             || log.log_end < Offset::ZERO
@@ -223,6 +218,27 @@ pub fn lacking_logs(image: &Image, node: NodeId, directories: &[Arc<LogDirectory
         (is_missing && is_awaited).then(|| name_of(image, &log))?
     });
     lacking.collect()
+}
+
+fn has_gap((_, remains): &Report) -> bool {
+    remains.as_ref().is_some_and(|it| !it.later.is_empty())
+}
+
+/// Names the partitions without a leader whose logs have gaps on `node`, each with the offsets that it lacks.
+pub fn logs_with_gaps(
+    image: &Image,
+    node: NodeId,
+    directories: &[Arc<LogDirectory>],
+) -> Vec<String> {
+    let reports = awaited(image, node, directories).into_iter();
+    let named =
+        reports.filter(|it| has_gap(it) && is_lost(image, &it.0)).filter_map(|(log, remains)| {
+            let gaps: Vec<_> =
+                remains?.gaps().map(|it| format!("{} to {}", it.start, it.end.plus(-1))).collect();
+            let (name, gaps) = (name_of(image, &log)?, first_of(&gaps, MOST_NAMED));
+            Some(format!("{name} (offsets {gaps} are missing here)"))
+        });
+    named.collect()
 }
 
 /// True if the partition awaits its first leader after a takeover, and `node` was not in sync in Kafka.
@@ -241,7 +257,7 @@ fn name_of(image: &Image, log: &LogEnd) -> Option<String> {
     Some(format!("{}-{}", image.topic_by_id(log.topic_id)?.name, log.partition))
 }
 
-fn awaited(image: &Image, node: NodeId, directories: &[Arc<LogDirectory>]) -> Vec<LogEnd> {
+fn awaited(image: &Image, node: NodeId, directories: &[Arc<LogDirectory>]) -> Vec<Report> {
     let ends = awaits_log_end(image, node).filter_map(|(topic, index, partition)| {
         let topic_partition = TopicPartition { topic: topic.name.clone(), partition: index };
         let mut online = directories.iter().filter(|directory| !directory.is_offline());
@@ -249,17 +265,21 @@ fn awaited(image: &Image, node: NodeId, directories: &[Arc<LogDirectory>]) -> Ve
             let log = directory.log(&topic_partition).filter(|log| log.topic_id() == topic.id)?;
             Some((directory.directory_id(), log))
         });
+        let remains = hosting.as_ref().and_then(|(_, log)| log.remains());
         let (directory, last_epoch, log_end) = match hosting {
             Some((directory, log)) => {
-                let (last_epoch, end) = match log.salvageable_end() {
+                let (last_epoch, end) = match &remains {
                     // Without an epoch it loses to every whole log, whose older records it would delete.
-                    Some(end) => (None, end),
+                    Some(left) if left.last_epoch.is_none() => (None, left.end()),
+                    Some(left) if left.gapless_end > log.log_end_offset() => {
+                        (left.last_epoch, left.gapless_end)
+                    }
                     // After a takeover, an epoch without records must not make an outsider's log look like a branch.
-                    None if is_outsider(image, node, topic.id, index) => {
+                    _ if is_outsider(image, node, topic.id, index) => {
                         let end = log.log_end_offset();
                         (log.epoch_at(end.plus(-1)), end)
                     }
-                    None => (log.latest_epoch(), log.log_end_offset()),
+                    _ => (log.latest_epoch(), log.log_end_offset()),
                 };
                 // Its copy in a directory that is offline may have gone on without it.
                 let is_in_doubt = log.is_stand_in() || log.moving_to().is_some();
@@ -271,7 +291,7 @@ fn awaited(image: &Image, node: NodeId, directories: &[Arc<LogDirectory>]) -> Ve
         };
         let last_epoch = last_epoch.unwrap_or(LeaderEpoch::NONE);
         let (topic_id, partition) = (topic.id, index);
-        Some(LogEnd { topic_id, partition, directory, last_epoch, log_end })
+        Some((LogEnd { topic_id, partition, directory, last_epoch, log_end }, remains))
     });
     ends.collect()
 }

@@ -74,7 +74,7 @@ pub(super) type Proposed = (Arc<Partition>, IsrProposal);
 pub struct Partition {
     topic_partition: TopicPartition,
     topic_id: TopicId,
-    /// Changes only when the replica moves to another directory or is salvaged, and only under the role's lock.
+    /// Changes only when the replica moves to another directory, and only under the role's lock.
     log: ArcSwap<Log>,
     node: Arc<NodeContext>,
     /// The node's queue of proposals. Each partition has at most one under way, which bounds it.

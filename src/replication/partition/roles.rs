@@ -166,6 +166,23 @@ impl Partition {
         self.leave(Role::Offline);
     }
 
+    /// Takes back the segments that were set aside behind a loss, before this replica begins to lead.
+    /// If that fails it goes offline, as it would give out their offsets again.
+    pub(crate) async fn salvage(&self, is_tiered: bool) {
+        let _changing = self.changing.lock().await;
+        {
+            let mut standing = self.role.write();
+            if !matches!(standing.role, Role::Waiting | Role::Follower(_)) {
+                return;
+            }
+            // Nothing is appended in this role.
+            standing.role = Role::Elected;
+        }
+        if let Err(error) = self.log().salvage(is_tiered).await {
+            self.fail(&format!("the segments behind a loss cannot be taken back: {error}. Restart the broker to try again"));
+        }
+    }
+
     /// Closes the replica, which is no longer on this node.
     pub(crate) fn close(&self) {
         self.leave(Role::Closed);

@@ -38,27 +38,6 @@ impl Partition {
         offload(offloading, move || partition.switch_blocking(&to, &future)).await?
     }
 
-    /// Takes back the segments that were set aside behind missing ones, before this replica begins to lead.
-    /// If that fails it goes offline, as its empty log would give out their offsets again.
-    pub(crate) async fn salvage(&self, directory: &Arc<LogDirectory>, is_tiered: bool) {
-        let _changing = self.changing.lock().await;
-        {
-            let mut standing = self.role.write();
-            if !matches!(standing.role, Role::Waiting | Role::Follower(_)) {
-                return;
-            }
-            // Nothing is appended in this role.
-            standing.role = Role::Elected;
-        }
-        match directory.salvage(self.log(), is_tiered).await {
-            Ok(log) => {
-                let _standing = self.role.write();
-                self.log.store(log);
-            }
-            Err(error) => self.fail(&error.to_string()),
-        }
-    }
-
     fn switch_blocking(
         &self,
         to: &Arc<LogDirectory>,

@@ -204,13 +204,44 @@ async fn unclean_leader_keeps_the_later_segments_if_all_replicas_lack_the_first(
         let is_hosted = || cluster.node(node).replicas.partition(&orders()).is_ok();
         eventually("the replica to be hosted", is_hosted).await;
         assert_eq!(cluster.log_on(node).log_end_offset(), Offset(0));
-        assert!(cluster.log_on(node).salvageable_end() > Some(Offset(0)));
+        assert_eq!(cluster.log_on(node).remains().unwrap().end(), end);
     }
     cluster.recover(2);
     cluster.until_leading(2).await;
     assert_eq!(cluster.produce(2, 3, -1).await, Ok(end));
     cluster.until_same(&[1, 2]).await;
     assert!(cluster.log_on(1).log_start_offset() > Offset(0));
+}
+
+#[tokio::test]
+async fn rule_salvage_follower_copies_the_gap_and_keeps_its_own_files_aside() {
+    let mut cluster = Cluster::start(2, TopicConfig { segment_bytes: 2_000, ..settings(1) }).await;
+    cluster.create("orders", &[1, 2]);
+    cluster.until_leading(1).await;
+    while cluster.log_on(1).segment_count() < 4 {
+        cluster.produce(1, 3, -1).await.unwrap();
+    }
+    cluster.until_same(&[1, 2]).await;
+    let end = cluster.log_on(1).log_end_offset();
+    for node in [1, 2] {
+        let second = cluster.log_on(node).sealed_segments()[1].path().to_owned();
+        cluster.node(node).directory.checkpoint().await.unwrap();
+        cluster.kill(node).await;
+        cluster.machine(node).disk.remove_file(&second).unwrap();
+    }
+    cluster.recover(2);
+    for node in [1, 2] {
+        cluster.run(node).await;
+    }
+    cluster.until_leading(2).await;
+    assert_eq!(cluster.produce(2, 3, -1).await, Ok(end));
+    eventually("node 1 to be in sync", || cluster.isr().len() == 2).await;
+    cluster.until_same(&[1, 2]).await;
+    let follower = cluster.log_on(1);
+    assert_eq!(follower.log_start_offset(), Offset(0));
+    eventually("its files to be set aside for good", || !follower.has_salvageable()).await;
+    let files = cluster.machine(1).disk.list(follower.path()).unwrap();
+    assert_eq!(files.iter().filter(|it| it.name.ends_with(".damaged")).count(), 2, "{files:?}");
 }
 
 #[tokio::test]

@@ -426,8 +426,8 @@ fn rule_eligible_partly_refilled_stand_in_elects_nobody_but_is_compared() {
     }
 }
 
-#[test]
-fn rule_deletion_replica_that_was_out_of_sync_loses_to_an_equal_log() {
+/// All three brokers are back after a power loss. Broker 1 had left the ISR before.
+fn lost_without_first() -> World {
     let mut world = World::of(3).with_topic();
     for node in [1, 2, 3] {
         world.liveness.live.clear();
@@ -437,28 +437,74 @@ fn rule_deletion_replica_that_was_out_of_sync_loses_to_an_equal_log() {
         world.start(node, PreviousRun::Unclean);
     }
     assert_eq!(world.state(), (-1, vec![], vec![], vec![2, 3]));
+    world
+}
+
+#[test]
+fn rule_deletion_replica_that_was_out_of_sync_loses_to_an_equal_log() {
+    let mut world = lost_without_first();
     for node in [1, 2, 3] {
         report(&mut world, node, 0, 10);
     }
     assert_eq!(world.state().0, 2);
 }
 
+/// The last epoch and the end that a log reports, and its offsets behind gaps, up to epoch 1.
+type Reported = (i32, i64, Option<&'static [(i64, i64)]>);
+
+fn report_all(world: &mut World, logs: &[Reported]) {
+    for (node, &(epoch, end, later)) in (1..).zip(logs) {
+        let partial = later.map(|later| {
+            let ranges: Vec<_> = later.iter().map(|&(from, to)| Offset(from)..Offset(to)).collect();
+            crate::machine::PartialLog::of(&ranges, LeaderEpoch(1))
+        });
+        let logs = vec![(log_of(world, node, epoch, end), partial)];
+        let (node_id, broker_epoch) = (NodeId(node), world.epoch(node));
+        world.run(Command::ReportPartialLogs { node_id, broker_epoch, logs });
+    }
+}
+
 #[test]
-fn rule_eligible_partial_log_that_begins_first_wins_among_those_that_end_alike() {
-    for (logs, leader) in [
-        ([(10, 4), (10, 8), (10, 6)], 2),
-        ([(10, 4), (10, 6), (10, 8)], 3),
-        ([(10, 4), (9, 8), (9, 6)], 1),
-    ] {
-        let mut world = all_lost();
-        world.start(3, PreviousRun::Unclean);
-        for (node, (end, salvageable)) in (1..).zip(logs) {
-            let logs = vec![(log_of(&world, node, -1, end), salvageable)];
-            let (node_id, broker_epoch) = (NodeId(node), world.epoch(node));
-            world.run(Command::ReportPartialLogs { node_id, broker_epoch, logs });
-        }
+fn rule_salvage_log_leads_only_if_it_has_all_that_others_have_set_aside() {
+    let lacks_2_to_4: Reported = (0, 2, Some(&[(4, 10)]));
+    let two_gaps: Reported = (-1, 10, Some(&[(2, 4), (6, 10)]));
+    let from_6: Reported = (-1, 10, Some(&[(6, 10)]));
+    let three_gaps: Reported = (0, 1, Some(&[(2, 3), (4, 6), (8, 10)]));
+    // Brokers 2 and 3 were last in sync.
+    let cases: [([Reported; 3], i32); 14] = [
+        ([(-1, 10, Some(&[(2, 10)])), from_6, from_6], 1),
+        ([from_6, from_6, (-1, 9, Some(&[(1, 9)]))], -1),
+        ([two_gaps; 3], 2),
+        ([from_6, from_6, two_gaps], 3),
+        ([lacks_2_to_4; 3], 2),
+        ([lacks_2_to_4, lacks_2_to_4, (0, 6, Some(&[(8, 10)]))], -1),
+        ([(1, 10, None), (1, 2, Some(&[(4, 10)])), from_6], 1),
+        ([(1, 9, None), (1, 2, Some(&[(4, 10)])), from_6], -1),
+        ([(0, 12, None), lacks_2_to_4, lacks_2_to_4], -1),
+        ([lacks_2_to_4, lacks_2_to_4, (1, 10, None)], 3),
+        ([lacks_2_to_4, lacks_2_to_4, (1, 9, None)], -1),
+        ([lacks_2_to_4, (1, 9, None), (1, 9, None)], 2),
+        ([lacks_2_to_4, (1, 9, Some(&[])), (1, 9, Some(&[]))], -1),
+        ([three_gaps, three_gaps, (0, 1, Some(&[(2, 4), (5, 6), (8, 10)]))], -1),
+    ];
+    for (logs, leader) in cases {
+        let mut world = lost_without_first();
+        report_all(&mut world, &logs);
         assert_eq!(world.state().0, leader, "{logs:?}");
     }
+}
+
+#[test]
+fn rule_salvage_gap_is_not_bridged_while_a_replica_is_away() {
+    let mut world = lost_without_first();
+    world.liveness.live.remove(&NodeId(1));
+    world.fence(1);
+    let logs: [Reported; 3] = [(0, 2, Some(&[(4, 10)])); 3];
+    report_all(&mut world, &logs);
+    assert_eq!(world.state().0, -1);
+    world.start(1, PreviousRun::Unclean);
+    report_all(&mut world, &logs);
+    assert_eq!(world.state().0, 2);
 }
 
 #[test]

@@ -1,0 +1,181 @@
+//! Sets salvageable segments aside. Their names say all that is needed to take them back, so that neither a crash nor a
+//! lost catalog forgets one.
+
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use crate::error::{ReadError, StorageError};
+use crate::known::salvageable::{SALVAGEABLE, SalvageableFile};
+use crate::partition_log::{DirectoryShared, Log};
+use crate::segment::scan::Located;
+use crate::segment::{DAMAGED_SUFFIX, Segment, base_offset_of, file_name};
+use crate::shared::{damaged_ending, warn_of_damaged};
+use crate::trim::set_aside::copy_aside;
+use ottla_record::{BatchHeader, HEADER_BYTES};
+use ottla_types::{LeaderEpoch, Offset};
+
+impl SalvageableFile {
+    /// Reads a name such as `00000000000000000900.log.salvageable-3-1200.1700000000000.damaged`.
+    pub(crate) fn of(path: &Path) -> Option<Self> {
+        let name = path.file_name()?.to_str()?.strip_suffix(DAMAGED_SUFFIX)?;
+        let (segment, label) = name.split_once(SALVAGEABLE)?;
+        let (epoch, end) = label.split_once('.')?.0.rsplit_once('-')?;
+        Some(Self {
+            base_offset: base_offset_of(segment)?,
+            end: Offset(end.parse().ok()?),
+            last_epoch: LeaderEpoch(epoch.parse().ok()?),
+            path: path.to_owned(),
+        })
+    }
+
+    /// The name under which it stays, once it is not to be taken back.
+    pub(super) fn retired_path(&self) -> PathBuf {
+        let name = self.path.file_name().unwrap_or_default().to_string_lossy();
+        self.path.with_file_name(name.replace(SALVAGEABLE, "."))
+    }
+}
+
+impl DirectoryShared {
+    /// Sets aside a segment behind a loss. `known` is its last epoch and its end, if the catalog has them. Returns `None`
+    /// if no batch in it is whole.
+    pub(crate) fn set_aside_salvageable(
+        &self,
+        segment: &Segment,
+        known: Option<(LeaderEpoch, Offset)>,
+    ) -> Result<Option<SalvageableFile>, StorageError> {
+        let path = segment.path();
+        let end = match known {
+            None => whole_batches(segment, |_| true)?.map(|whole| whole.end),
+            known => known,
+        };
+        let Some(end) = end else { return self.set_aside_file(path).map(|_| None) };
+        let file = self.salvageable_beside(segment, segment.base_offset(), end);
+        self.disk.rename(path, &file.path).map_err(StorageError::io("rename", path))?;
+        warn_of_damaged(&file.path);
+        Ok(Some(file))
+    }
+
+    /// Copies the bytes behind the published ones, which begin with a corrupt batch, before the file is cut there.
+    /// Returns the copy of the whole batches among them.
+    pub(crate) fn keep_unpublished(
+        &self,
+        segment: &Segment,
+        last_epoch: Option<LeaderEpoch>,
+    ) -> Result<Option<SalvageableFile>, StorageError> {
+        let (position, offset) = (segment.size_bytes(), segment.next_offset());
+        let later = self.split_off(segment, |it| {
+            let is_stale = Some(it.header.partition_leader_epoch) < last_epoch;
+            it.position > position && it.header.base_offset > offset && !is_stale
+        })?;
+        let end = later.as_ref().map_or(segment.file_bytes(), |(position, _)| Ok(*position))?;
+        let name = file_name(offset) + &damaged_ending(self.clock.wall());
+        self.copy_durably(segment, position..end, &segment.path().with_file_name(name))?;
+        Ok(later.map(|(_, file)| file))
+    }
+
+    /// Copies the file from the first unpublished batch on that is whole and `is_wanted`. Returns its position, and the copy.
+    pub(super) fn split_off(
+        &self,
+        segment: &Segment,
+        is_wanted: impl Fn(&Located) -> bool,
+    ) -> Result<Option<(u64, SalvageableFile)>, StorageError> {
+        let Some(WholeBatches { first, end }) = whole_batches(segment, is_wanted)? else {
+            return Ok(None);
+        };
+        let file = self.salvageable_beside(segment, first.header.base_offset, end);
+        self.copy_durably(segment, first.position..segment.file_bytes()?, &file.path)?;
+        Ok(Some((first.position, file)))
+    }
+
+    fn salvageable_beside(
+        &self,
+        segment: &Segment,
+        base_offset: Offset,
+        (last_epoch, end): (LeaderEpoch, Offset),
+    ) -> SalvageableFile {
+        let (name, ending) = (file_name(base_offset), damaged_ending(self.clock.wall()));
+        let name = format!("{name}{SALVAGEABLE}{last_epoch}-{end}{ending}");
+        SalvageableFile { base_offset, end, last_epoch, path: segment.path().with_file_name(name) }
+    }
+
+    fn copy_durably(
+        &self,
+        segment: &Segment,
+        bytes: Range<u64>,
+        to: &Path,
+    ) -> Result<(), StorageError> {
+        self.with_reserve(|| {
+            copy_aside(&*self.disk, segment, bytes.clone(), to)
+                .and_then(|()| self.disk.sync_dir(to.parent().unwrap_or(to)))
+                .map_err(StorageError::io("write", to))
+        })?;
+        warn_of_damaged(to);
+        Ok(())
+    }
+}
+
+impl Log {
+    /// Returns the header of the corrupt batch that `gap` consists of, if it is one batch and its copy is there.
+    pub(super) fn corrupt_header_of(
+        &self,
+        gap: &Range<Offset>,
+    ) -> Result<Option<BatchHeader>, StorageError> {
+        let (disk, name) = (&self.shared.disk, file_name(gap.start));
+        for file in disk.list(&self.path).map_err(StorageError::io("list", &self.path))? {
+            if file.name.starts_with(&name) && file.name.ends_with(DAMAGED_SUFFIX) {
+                let copy = Segment::open_at(disk, self.path.join(&file.name), gap.start)?;
+                let header =
+                    header_at(&copy, 0)?.filter(|it| (it.base_offset..it.next_offset()) == *gap);
+                if header.is_some() {
+                    return Ok(header);
+                }
+            }
+        }
+        Ok(None)
+    }
+}
+
+struct WholeBatches {
+    first: Located,
+    /// Their last epoch, and the offset after them.
+    end: (LeaderEpoch, Offset),
+}
+
+/// Finds the unpublished batches that have the right checksums. Others are passed by the lengths that they claim. There is
+/// no search for batches: a record may hold bytes that look like one.
+fn whole_batches(
+    segment: &Segment,
+    is_wanted: impl Fn(&Located) -> bool,
+) -> Result<Option<WholeBatches>, StorageError> {
+    let (mut position, file_bytes, mut found) = (segment.size_bytes(), segment.file_bytes()?, None);
+    // The checksum does not cover the offset.
+    let reach = segment.base_offset()..=segment.base_offset().plus(i32::MAX.into());
+    while let Some(header) = header_at(segment, position)? {
+        let batch = Located { position, header };
+        position += batch.header.size_bytes() as u64;
+        if position <= file_bytes
+            && reach.contains(&batch.header.base_offset)
+            && is_wanted(&batch)
+            && unless_corrupt(segment.batch_at(batch.position, &batch.header))?.is_some()
+        {
+            let end = (batch.header.partition_leader_epoch, batch.header.next_offset());
+            let found = found.get_or_insert(WholeBatches { first: batch, end });
+            // Likewise the epoch, so each counts by itself.
+            found.end = (found.end.0.max(end.0), found.end.1.max(end.1));
+        }
+    }
+    Ok(found)
+}
+
+fn header_at(segment: &Segment, position: u64) -> Result<Option<BatchHeader>, StorageError> {
+    let head = unless_corrupt(segment.bytes_at(position, HEADER_BYTES as u64))?;
+    Ok(head.and_then(|head| BatchHeader::parse(&head).ok()))
+}
+
+/// A file that cannot be read says nothing about its content.
+fn unless_corrupt<T>(read: Result<T, ReadError>) -> Result<Option<T>, StorageError> {
+    match read {
+        Err(ReadError::Io { path, source }) => Err(StorageError::io("read", &path)(source)),
+        read => Ok(read.ok()),
+    }
+}

@@ -1,0 +1,309 @@
+//! A log that has to lead keeps every record that is left behind a loss, at its offset.
+
+use std::collections::BTreeSet;
+use std::ops::{Deref, Range};
+use std::sync::Arc;
+
+use super::tiering::reopen;
+use super::world::*;
+use crate::segment::file_name;
+use crate::to_kafka::{StageError, Staging};
+use crate::{AppendOrigin, Log, Segment};
+use ottla_record::{Batch, batches};
+use ottla_storage::{Disk, MemoryCatalog};
+use ottla_types::{BrokerEpoch, LeaderEpoch, Offset};
+
+/// The batches with data, each with its epoch, its checksum, and whether it is aborted or undecided.
+type Content = Vec<(Offset, LeaderEpoch, u32, bool)>;
+
+/// A log, and what it had while its process ran.
+struct Whole {
+    log: Arc<Log>,
+    content: Content,
+}
+
+impl Whole {
+    fn of(log: Arc<Log>) -> Self {
+        Self { content: content(&log), log }
+    }
+}
+
+impl Deref for Whole {
+    type Target = Log;
+
+    fn deref(&self) -> &Log {
+        &self.log
+    }
+}
+
+/// Returns a machine whose broker was killed, and its log of overlapping transactions and then of many epochs.
+fn written(seed: u64) -> (World, Whole) {
+    let world = World::new();
+    let (directory, log) = one_log(&world);
+    log.set_config(small_segments());
+    write_transactions(&log, 60, seed);
+    for epoch in (2..18).map(|it| LeaderEpoch(it / 2)) {
+        log.append_as_leader(batch(3), epoch, AppendOrigin::Client).unwrap();
+    }
+    directory.checkpoint_blocking().unwrap();
+    assert!(log.segment_count() > 5);
+    let whole = Whole::of(log);
+    (world.kill(), whole)
+}
+
+fn segment(log: &Log, index: usize) -> Arc<Segment> {
+    Arc::clone(&log.segments.load()[index])
+}
+
+/// Removes segments, and returns their offsets.
+fn remove(world: &World, log: &Log, indexes: &[usize]) -> Vec<Range<Offset>> {
+    let segments = indexes.iter().map(|index| segment(log, *index));
+    let removed = segments.inspect(|it| world.disk.remove_file(it.path()).unwrap());
+    let offsets = removed.map(|it| it.base_offset()..it.next_offset()).collect();
+    world.disk.sync_dir(log.path()).unwrap();
+    offsets
+}
+
+fn all_batches(log: &Log) -> Vec<Batch> {
+    let (mut all, mut next) = (Vec::new(), log.log_start_offset());
+    while next < log.log_end_offset() {
+        let slice = log.read(next, log.log_end_offset(), 1 << 20, true).unwrap();
+        all.extend(batches(&slice.records).map(Result::unwrap));
+        next = slice.next_offset;
+    }
+    all
+}
+
+fn content(log: &Log) -> Content {
+    let aborted = aborted_between(log, log.log_start_offset(), log.log_end_offset());
+    let producers = log.writer.lock().producers.states().clone();
+    let headers = all_batches(log).into_iter().map(|batch| batch.header);
+    let data = headers.filter(|it| !it.is_control() && it.record_count > 0);
+    data.map(|header| {
+        let (id, offset) = (header.producer_id, header.base_offset);
+        let open = producers.get(&id).and_then(|it| it.transaction_start);
+        let mut own = aborted.iter().filter(|it| it.producer_id == id);
+        let is_hidden = open.is_some_and(|first| first <= offset)
+            || own.any(|it| (it.first_offset..it.last_offset).contains(&offset));
+        (offset, header.partition_leader_epoch, header.crc, is_hidden)
+    })
+    .collect()
+}
+
+/// Without the catalog, committed transactions may be aborted at a gap. No other may be committed.
+fn assert_keeps(found: &Log, whole: &Whole, lost: &[Range<Offset>], is_exact: bool, case: &str) {
+    let (got, mut expected) = (content(found), whole.content.clone());
+    expected.retain(|it| !lost.iter().any(|lost| lost.contains(&it.0)));
+    if !is_exact {
+        expected.iter_mut().zip(&got).for_each(|(expected, got)| expected.3 |= got.3);
+    }
+    assert_eq!(got, expected, "{case}");
+    assert_eq!(found.log_end_offset(), whole.log_end_offset(), "{case}");
+    assert_eq!(found.remains(), None, "{case}");
+}
+
+fn salvaged(world: &World, has_lost_catalog: bool) -> Arc<Log> {
+    let (_directory, log) = reopen(world, has_lost_catalog);
+    log.salvage_blocking(false).unwrap();
+    log
+}
+
+#[test]
+fn rule_salvage_keeps_all_that_any_two_missing_segments_leave() {
+    let sealed = written(0).1.segment_count() - 2;
+    let pairs = (0..sealed).flat_map(|one| (one..sealed).map(move |other| [one, other]));
+    for (seed, pair) in (0..).zip(pairs) {
+        for has_catalog in [true, false] {
+            let (case, (world, whole)) = (format!("{pair:?}, {has_catalog}"), written(seed));
+            let lost = remove(&world, &whole, &Vec::from_iter(BTreeSet::from(pair)));
+            let (_directory, found) = reopen(&world, !has_catalog);
+            let offered = found.remains().unwrap();
+            for offset in (0..whole.log_end_offset().0).map(Offset) {
+                let is_in = |ranges: &[Range<Offset>]| ranges.iter().any(|it| it.contains(&offset));
+                let is_offered = offset < offered.gapless_end || is_in(&offered.later);
+                assert_ne!(is_offered, is_in(&lost), "{case}: {offset}");
+            }
+            found.salvage_blocking(false).unwrap();
+            assert_keeps(&found, &whole, &lost, has_catalog, &case);
+            if has_catalog && pair[0] > 0 {
+                assert_eq!(found.epochs(), whole.epochs(), "{case}");
+            }
+            // Followers, too, have only the batches to go by.
+            let found = Whole::of(found);
+            let rebuilt = reopen(&world.crash(seed), true).1;
+            assert_keeps(&rebuilt, &found, &[], true, &case);
+            assert_eq!(rebuilt.epochs(), found.epochs(), "{case}");
+        }
+    }
+}
+
+#[test]
+fn rule_salvage_goes_on_after_a_crash_at_any_step() {
+    for (seed, removed) in (0..).zip([[0, 2], [0, 2], [1, 3], [1, 3]]) {
+        for nth in 1.. {
+            let (mut world, whole) = written(seed);
+            world.catalog =
+                Arc::new(Arc::<MemoryCatalog>::into_inner(world.catalog).unwrap().on(&world.disk));
+            let mut lost = remove(&world, &whole, &removed);
+            lost.push(corrupt(&world, &segment(&whole, 4), 1));
+            world.disk.fail_from(nth);
+            let log = world.try_open().ok().and_then(|directory| directory.log(&orders()));
+            let is_done = log.is_some_and(|log| log.salvage_blocking(false).is_ok());
+            let after = if seed % 2 == 0 { world.kill() } else { world.crash(nth) };
+            let case = format!("seed {seed}, call {nth}");
+            assert_keeps(&salvaged(&after, false), &whole, &lost, true, &case);
+            if is_done {
+                break;
+            }
+        }
+    }
+}
+
+/// Changes the last byte of a segment's `nth` batch, or of its last one. Returns the batch's offsets.
+fn corrupt(world: &World, segment: &Segment, nth: usize) -> Range<Offset> {
+    let mut bytes = world.disk.read(segment.path()).unwrap();
+    let all: Vec<_> = batches(&bytes.clone().into()).map(Result::unwrap).take(nth + 1).collect();
+    bytes[all.iter().map(|it| it.bytes.len()).sum::<usize>() - 1] ^= 1;
+    world.disk.write_atomic(segment.path(), &bytes).unwrap();
+    let header = &all.last().unwrap().header;
+    header.base_offset..header.next_offset()
+}
+
+#[test]
+fn rule_salvage_keeps_the_batches_behind_a_corrupt_one() {
+    for (nth, has_catalog) in [0, 1, 99].into_iter().flat_map(|it| [(it, true), (it, false)]) {
+        let (world, whole) = written(2);
+        let count = whole.segment_count();
+        let mut lost = vec![corrupt(&world, &segment(&whole, count - 2), nth)];
+        // With a catalog, recovery does not read sealed segments.
+        if has_catalog {
+            lost.extend(remove(&world, &whole, &[1]));
+            lost.push(corrupt(&world, &segment(&whole, count - 1), nth));
+        }
+        let case = format!("batch {nth}, {has_catalog}");
+        assert_keeps(&salvaged(&world, !has_catalog), &whole, &lost, has_catalog, &case);
+    }
+}
+
+#[test]
+fn rule_salvage_makes_the_log_whole_if_the_missing_records_are_put_back() {
+    // Another replica's segment may begin and end elsewhere.
+    for (index, earlier, later) in [(0, 0, 0), (2, 0, 0), (2, 0, 2), (2, 2, 2)] {
+        let (world, whole) = written(3);
+        let missing = segment(&whole, index);
+        let copied = missing.base_offset().plus(-earlier)..missing.next_offset().plus(later);
+        let all: Vec<u8> =
+            (0..4).flat_map(|it| world.disk.read(segment(&whole, it).path()).unwrap()).collect();
+        let all: Vec<_> = batches(&all.into()).map(Result::unwrap).collect();
+        let copy = all.into_iter().filter(|it| copied.contains(&it.header.base_offset));
+        let bytes: Vec<u8> = copy.flat_map(|it| it.bytes).collect();
+        remove(&world, &whole, &[index]);
+        world.open().close_blocking().unwrap();
+        let world = world.kill();
+        world.disk.write_atomic(&whole.path().join(file_name(copied.start)), &bytes).unwrap();
+        let (_directory, found) = reopen(&world, false);
+        let left = found.remains().unwrap();
+        assert_eq!(
+            (left.last_epoch, left.gapless_end),
+            (whole.latest_epoch(), whole.log_end_offset())
+        );
+        found.salvage_blocking(false).unwrap();
+        assert_keeps(&found, &whole, &[], true, &format!("{index}, {earlier}, {later}"));
+    }
+}
+
+#[tokio::test]
+async fn rule_salvage_takes_nothing_back_after_the_log_has_gone_another_way() {
+    for was_in_sync in [true, false] {
+        let (world, whole) = written(4);
+        let end = remove(&world, &whole, &[1])[0].start;
+        let (_directory, log) = reopen(&world, false);
+        match was_in_sync {
+            true => log.forgo_salvage().await.unwrap(),
+            false => {
+                _ = log
+                    .append_as_follower(batch_at(end, LeaderEpoch(20), 1), LeaderEpoch(20))
+                    .unwrap()
+            }
+        }
+        let after = world.kill();
+        assert_eq!(salvaged(&after, false).log_end_offset(), log.log_end_offset());
+        let files = after.disk.list(log.path()).unwrap();
+        let kept = files.iter().filter(|it| it.name.ends_with(".damaged")).count();
+        assert_eq!(kept, whole.segment_count() - 2);
+    }
+}
+
+#[test]
+fn rule_salvage_leaves_no_hole_where_a_power_loss_has_taken_unsynced_records() {
+    let mut cuts = 0;
+    for seed in 0..50 {
+        let found = reopen(&unsynced().0.crash(seed), false).1;
+        cuts += usize::from(found.recovery().truncated.is_some());
+        assert_eq!(found.remains(), None, "seed {seed}");
+    }
+    assert!(cuts > 0);
+}
+
+fn unsynced() -> (World, Whole) {
+    let world = World::new();
+    let (directory, log) = one_log(&world);
+    directory.set_broker_epoch(BrokerEpoch(8)).unwrap();
+    log.set_config(small_segments());
+    write_transactions(&log, 60, 5);
+    (world, Whole::of(log))
+}
+
+#[test]
+fn rule_salvage_keeps_unsynced_records_if_only_the_process_has_died() {
+    let (world, whole) = unsynced();
+    let killed = world.kill();
+    let lost = remove(&killed, &whole, &[1]);
+    assert_keeps(&salvaged(&killed, false), &whole, &lost, false, "missing");
+    for nth in 0..12 {
+        let killed = unsynced().0.kill();
+        let lost = corrupt(&killed, &segment(&whole, 1), nth);
+        // A batch with data has ended no transaction.
+        let is_data = whole.content.iter().any(|it| it.0 == lost.start);
+        assert_keeps(&salvaged(&killed, false), &whole, &[lost], is_data, &format!("batch {nth}"));
+    }
+}
+
+#[test]
+fn rule_salvage_keeps_the_history_through_a_second_loss() {
+    for seed in 0..10 {
+        let (world, whole) = written(seed);
+        let mut lost = remove(&world, &whole, &[3, whole.segment_count() - 1]);
+        world.open().close_blocking().unwrap();
+        let world = world.kill();
+        lost.extend(remove(&world, &whole, &[1]));
+        let found = salvaged(&world, false);
+        assert_keeps(&found, &whole, &lost, true, &format!("seed {seed}"));
+        assert_eq!(found.epochs(), whole.epochs());
+    }
+}
+
+#[test]
+fn rule_salvage_is_not_misled_by_a_corrupt_offset_or_epoch() {
+    // The last byte but one of each of those fields.
+    for field in [6, 14] {
+        let (world, whole) = written(6);
+        let (mut lost, rotten) = (remove(&world, &whole, &[1]), segment(&whole, 4));
+        let mut bytes = world.disk.read(rotten.path()).unwrap();
+        let last = batches(&bytes.clone().into()).last().unwrap().unwrap();
+        let position = bytes.len() - last.bytes.len();
+        bytes[position + field] ^= 1;
+        world.disk.write_atomic(rotten.path(), &bytes).unwrap();
+        lost.push(last.header.base_offset..last.header.next_offset());
+        assert_keeps(&salvaged(&world, false), &whole, &lost, true, &format!("byte {field}"));
+    }
+}
+
+#[test]
+fn log_with_segments_set_aside_does_not_go_back_to_kafka() {
+    let (world, whole) = written(7);
+    remove(&world, &whole, &[1]);
+    let directory = world.open();
+    let staged = Staging::build(&directory, directory.path());
+    assert!(matches!(staged, Err(StageError::Partial(_))), "{staged:?}");
+}
