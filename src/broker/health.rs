@@ -123,8 +123,8 @@ impl BrokerProbe {
             let count = logs_with_gaps(image, node, &self.directories).len();
             (count > 0).then(|| {
                 format!(
-                    "{count} partitions have no leader, and this node has lost some of their segments: start \
-                     all replicas. Its log names the missing offsets, and says what else to do"
+                    "{count} partitions have no leader, and this node has lost some of their segments: its \
+                     log names the missing offsets, and says what to do"
                 )
             })
         })

@@ -13,6 +13,7 @@ use crate::catalog_gate::CatalogGate;
 use crate::directory::free_space::{RESERVE, Room};
 use crate::error::StorageError;
 use crate::flush::flush_timers::FlushTimers;
+use crate::known::salvageable::SALVAGEABLE;
 use crate::log_ends::LogEnds;
 pub(crate) use crate::partition_log::DirectoryShared;
 use crate::read::leases::Leases;
@@ -30,10 +31,12 @@ pub(crate) fn damaged_ending(at: TimestampMs) -> String {
 }
 
 pub(crate) fn warn_of_damaged(path: &Path) {
-    tracing::warn!(
-        path = %path.display(),
-        "this file is set aside: remove it if another replica has its records, or nobody needs them"
-    );
+    let advice = match path.file_name().is_some_and(|it| it.to_string_lossy().contains(SALVAGEABLE))
+    {
+        true => "leave it, as it is taken back if no replica has a whole log",
+        false => "remove it if another replica has its records, or nobody needs them",
+    };
+    tracing::warn!(path = %path.display(), "this file is set aside: {advice}");
 }
 
 impl DirectoryShared {

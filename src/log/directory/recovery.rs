@@ -336,11 +336,11 @@ impl<'a> Recovery<'a> {
         }
         let log_end = self.log_end();
         if self.summary.lost_below_recovery_point || log_end < self.recovery_point {
-            tracing::error!(log = %self.name, at = %log_end, %reason, "the log is corrupt or lacks a segment: the rest is truncated");
+            tracing::error!(log = %self.name, at = %log_end, %reason, "the log is corrupt or lacks a segment: it ends here for now");
             self.damage.lost()?;
             self.is_loss = true;
         } else {
-            tracing::warn!(log = %self.name, at = %log_end, %reason, "the end of the log is incomplete and is truncated");
+            tracing::warn!(log = %self.name, at = %log_end, %reason, "the log is incomplete or corrupt, and is truncated");
             // Without a segment before the cut, the log was about to be emptied.
             self.is_loss |= self.damage.was_killed() && !self.segments.is_empty();
             if !torn {

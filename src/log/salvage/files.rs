@@ -14,6 +14,8 @@ use crate::trim::set_aside::copy_aside;
 use ottla_record::{BatchHeader, HEADER_BYTES};
 use ottla_types::{LeaderEpoch, Offset};
 
+const SEARCHED_AT_A_TIME: usize = 1 << 20;
+
 impl SalvageableFile {
     /// Reads a name such as `00000000000000000900.log.salvageable-3-1200.1700000000000.damaged`.
     pub(crate) fn of(path: &Path) -> Option<Self> {
@@ -141,30 +143,67 @@ struct WholeBatches {
     end: (LeaderEpoch, Offset),
 }
 
-/// Finds the unpublished batches that have the right checksums. Others are passed by the lengths that they claim. There is
-/// no search for batches: a record may hold bytes that look like one.
+/// Finds the unpublished batches that have the right checksums.
 fn whole_batches(
     segment: &Segment,
     is_wanted: impl Fn(&Located) -> bool,
 ) -> Result<Option<WholeBatches>, StorageError> {
     let (mut position, file_bytes, mut found) = (segment.size_bytes(), segment.file_bytes()?, None);
-    // The checksum does not cover the offset.
-    let reach = segment.base_offset()..=segment.base_offset().plus(i32::MAX.into());
-    while let Some(header) = header_at(segment, position)? {
+    while position < file_bytes {
+        let Some(header) = whole_at(segment, position, file_bytes)? else {
+            position = behind_corrupt(segment, position, file_bytes)?;
+            continue;
+        };
         let batch = Located { position, header };
         position += batch.header.size_bytes() as u64;
-        if position <= file_bytes
-            && reach.contains(&batch.header.base_offset)
-            && is_wanted(&batch)
-            && unless_corrupt(segment.batch_at(batch.position, &batch.header))?.is_some()
-        {
+        if is_wanted(&batch) {
             let end = (batch.header.partition_leader_epoch, batch.header.next_offset());
             let found = found.get_or_insert(WholeBatches { first: batch, end });
-            // Likewise the epoch, so each counts by itself.
+            // No checksum covers either of the two, so each counts by itself.
             found.end = (found.end.0.max(end.0), found.end.1.max(end.1));
         }
     }
     Ok(found)
+}
+
+/// Returns the position of the next whole batch, or the file's end. If the corrupt one's length does not lead there, only
+/// batches count that follow each other up to the file's last byte: a record may hold bytes that look like batches.
+fn behind_corrupt(segment: &Segment, corrupt: u64, file_bytes: u64) -> Result<u64, StorageError> {
+    let claimed = corrupt + header_at(segment, corrupt)?.map_or(0, |it| it.size_bytes() as u64);
+    if claimed == file_bytes || whole_at(segment, claimed, file_bytes)?.is_some() {
+        return Ok(claimed);
+    }
+    let mut tried = corrupt;
+    for from in (corrupt..file_bytes).step_by(SEARCHED_AT_A_TIME) {
+        let length = (file_bytes - from).min((SEARCHED_AT_A_TIME + HEADER_BYTES) as u64);
+        let bytes = unless_corrupt(segment.bytes_at(from, length))?.unwrap_or_default();
+        for (start, head) in (from..).zip(bytes.windows(HEADER_BYTES)) {
+            if start <= tried || BatchHeader::parse(head).is_err() {
+                continue;
+            }
+            tried = start;
+            while let Some(header) = whole_at(segment, tried, file_bytes)? {
+                tried += header.size_bytes() as u64;
+            }
+            if tried == file_bytes {
+                return Ok(start);
+            }
+        }
+    }
+    Ok(file_bytes)
+}
+
+fn whole_at(
+    segment: &Segment,
+    position: u64,
+    file_bytes: u64,
+) -> Result<Option<BatchHeader>, StorageError> {
+    let reach = segment.base_offset()..=segment.base_offset().plus(i32::MAX.into());
+    let fits = |it: &BatchHeader| {
+        position + it.size_bytes() as u64 <= file_bytes && reach.contains(&it.base_offset)
+    };
+    let Some(header) = header_at(segment, position)?.filter(fits) else { return Ok(None) };
+    Ok(unless_corrupt(segment.batch_at(position, &header))?.map(|_| header))
 }
 
 fn header_at(segment: &Segment, position: u64) -> Result<Option<BatchHeader>, StorageError> {

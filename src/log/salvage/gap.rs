@@ -151,6 +151,10 @@ impl Log {
         }
         ended.sort_by_key(|(.., marker)| marker.committed);
         let room = usize::try_from(gap.end.since(gap.start)).unwrap_or(usize::MAX);
+        for (producer, ..) in ended.iter().take(room).filter(|_| !history.knows(gap.start)) {
+            let first = writer.producers.get(*producer).and_then(|it| it.transaction_start);
+            tracing::error!(log = %self.topic_partition, %producer, from = %first.unwrap_or(gap.start), "nothing tells how a transaction has ended: its records before the gap count as aborted");
+        }
         for (producer, ..) in ended.iter().skip(room) {
             tracing::warn!(log = %self.topic_partition, %producer, "a transaction stays open across the gap: if its marker was there, the producer's next one decides it");
         }

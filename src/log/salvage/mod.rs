@@ -144,9 +144,10 @@ impl Log {
         if to <= from {
             return Ok(());
         }
+        let last = to.plus(-1);
         tracing::error!(
             log = %self.topic_partition,
-            "the records from {from} up to {to} are {LOST}: the log goes on behind them. Remote storage, or files that other replicas have set aside, may still have those records"
+            "the records at offsets {from} to {last} are {LOST}: the log goes on behind them. Remote storage, or files that other replicas have set aside, may still have those records"
         );
         if self.is_empty() {
             let (mut starts, mut epochs) = (Starts::at(to), EpochHistory::default());

@@ -9,7 +9,7 @@ use super::world::*;
 use crate::segment::file_name;
 use crate::to_kafka::{StageError, Staging};
 use crate::{AppendOrigin, Log, Segment};
-use ottla_record::{Batch, batches};
+use ottla_record::{Batch, BatchBuilder, HEADER_BYTES, batches};
 use ottla_storage::{Disk, MemoryCatalog};
 use ottla_types::{BrokerEpoch, LeaderEpoch, Offset};
 
@@ -297,6 +297,23 @@ fn rule_salvage_is_not_misled_by_a_corrupt_offset_or_epoch() {
         lost.push(last.header.base_offset..last.header.next_offset());
         assert_keeps(&salvaged(&world, false), &whole, &lost, true, &format!("byte {field}"));
     }
+}
+
+#[test]
+fn rule_salvage_finds_the_batches_behind_a_zeroed_header_but_none_within_a_record() {
+    let world = World::new();
+    let (_directory, log) = one_log(&world);
+    let mut wrapping = BatchBuilder::new(Offset::ZERO);
+    let inner = [batch_at(Offset(50), EPOCH, 1), batch_at(Offset(51), EPOCH, 1)].concat();
+    wrapping.push(START, None, Some(&inner), &[]).unwrap();
+    for records in [batch(3), wrapping.build().unwrap(), batch(2), batch(2)] {
+        log.append_as_leader(records, EPOCH, AppendOrigin::Client).unwrap();
+    }
+    let (whole, killed) = (Whole::of(log), world.kill());
+    let mut bytes = killed.disk.read(whole.active().path()).unwrap();
+    bytes[batch(3).len()..][..HEADER_BYTES].fill(0);
+    killed.disk.write_atomic(whole.active().path(), &bytes).unwrap();
+    assert_keeps(&salvaged(&killed, true), &whole, &[Offset(3)..Offset(4)], true, "zeroed");
 }
 
 #[test]

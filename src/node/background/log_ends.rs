@@ -39,6 +39,8 @@ const EXPLAIN_EVERY: Duration = Duration::from_secs(15);
 
 /// The most partitions that a warning names.
 const MOST_NAMED: usize = 10;
+/// More of those with gaps: an operator needs the offsets of each.
+const MOST_WITH_GAPS: usize = 100;
 
 /// A log's end, and what is left of the log if it has lost synced records.
 type Report = (LogEnd, Option<Remains>);
@@ -138,9 +140,9 @@ impl LogEndReports {
             tracing::warn!(
                 "there is no leader for {}: this broker has lost segments, and has set the later ones aside. Start \
                  all replicas. If each lacks records that another has, stop one, copy the missing segments to it, and \
-                 start it. `ottla leader-election --election-type unclean --all-topic-partitions` goes on with the running \
+                 start it. `ottla leader-election --election-type unclean --topic TOPIC --partition N` goes on with the running \
                  replica that reaches furthest without a gap, and gives up all that it lacks",
-                first_of(&partial, MOST_NAMED)
+                first_of(&partial, MOST_WITH_GAPS)
             );
         }
         let lost: Vec<_> = lost.iter().filter(|it| !has_gap(it)).map(|(log, _)| log).collect();
