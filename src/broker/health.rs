@@ -9,7 +9,7 @@ use ottla_controller::lifecycle::{BrokerLifecycle, BrokerState};
 use ottla_log::LogDirectory;
 use ottla_metadata::{Image, MetadataSource};
 use ottla_node::background::full_directories::Fullness;
-use ottla_node::background::log_ends::{lacking_logs, logs_with_gaps};
+use ottla_node::background::log_ends::lacking_logs;
 use ottla_tiering::Tiering;
 use ottla_types::{NodeId, Offset, watch};
 
@@ -120,14 +120,23 @@ impl BrokerProbe {
             )
         });
         missing.or_else(|| {
-            let count = logs_with_gaps(image, node, &self.directories).len();
+            let count = self.unserved_with_gaps(image, node);
             (count > 0).then(|| {
                 format!(
-                    "{count} partitions have no leader, and this node has lost some of their segments: its \
+                    "{count} partitions are not served, and this node has lost some of their segments: its \
                      log names the missing offsets, and says what to do"
                 )
             })
         })
+    }
+
+    /// Counts the logs with salvageable segments whose partitions have no leader, or wait for this one.
+    fn unserved_with_gaps(&self, image: &Image, node: NodeId) -> usize {
+        let logs = self.directories.iter().flat_map(|it| it.logs());
+        let partitions = logs
+            .filter(|it| it.has_salvageable())
+            .filter_map(|it| image.partition(it.topic_partition()));
+        partitions.filter(|it| it.is_lost() || it.leader == Some(node)).count()
     }
 
     /// Anybody may ask for a node's health, so this names neither topics nor the store.

@@ -2,11 +2,12 @@
 //! one exhaustive match.
 
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use crate::known::producers::ProducerError;
 use ottla_storage::{CatalogError, OffloadError, is_short_of_files};
-use ottla_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TopicId, TopicPartition};
 
 /// The disk or the catalog failed, or had failed before.
 #[derive(Debug, thiserror::Error)]
@@ -265,6 +266,14 @@ impl TruncateError {
 /// Reasons why the segments behind a loss were not all taken back.
 #[derive(Debug, thiserror::Error)]
 pub enum SalvageError {
+    /// The log is valid up to the gap, and a later try goes on from there.
+    #[error(
+        "offsets {} to {} are missing, and may have had the end of producer {producer}'s transaction from offset {first}. \
+         Stop the broker, and copy those segments from another replica or a backup. If none has them, create the empty file \
+         {}: such transactions may then get the wrong outcome",
+        gap.start, gap.end.plus(-1), consent.display()
+    )]
+    TransactionInDoubt { gap: Range<Offset>, producer: ProducerId, first: Offset, consent: PathBuf },
     #[error(transparent)]
     Storage(#[from] StorageError),
     #[error(transparent)]

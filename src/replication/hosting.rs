@@ -94,7 +94,7 @@ impl Replicas {
                     self.take_offline(directory.directory_id());
                     return None;
                 }
-                self.resume_move(&partition);
+                self.resume_move(&partition).await;
                 Some(partition)
             }
             Err(error) => {

@@ -152,14 +152,20 @@ impl Replicas {
     }
 
     /// Continues a move that an earlier run began.
-    pub(super) fn resume_move(&self, partition: &Partition) {
-        let name = partition.topic_partition();
+    pub(super) async fn resume_move(&self, partition: &Partition) {
+        let (name, log) = (partition.topic_partition(), partition.log());
         for directory in self.online_directories() {
-            let future = directory.future(name);
-            if future.is_some_and(|future| future.topic_id() == partition.topic_id()) {
-                tracing::info!(partition = %name, directory = %directory.path().display(), "the replica goes on moving to another directory");
-                self.moves.begin(name.clone(), directory.directory_id());
+            let future = directory.future(name).filter(|it| it.topic_id() == partition.topic_id());
+            let Some(future) = future else { continue };
+            if future.log_end_offset() > log.log_end_offset() && log.remains().is_some() {
+                tracing::error!(partition = %name, directory = %directory.path().display(), "the move is given up: its copy has records that the replica has lost, and stays as a stray log");
+                if let Err(error) = directory.keep_future_aside(name).await {
+                    tracing::warn!(partition = %name, %error, "the copy of a move cannot be set aside");
+                }
+                continue;
             }
+            tracing::info!(partition = %name, directory = %directory.path().display(), "the replica goes on moving to another directory");
+            self.moves.begin(name.clone(), directory.directory_id());
         }
     }
 

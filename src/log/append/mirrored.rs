@@ -230,7 +230,7 @@ impl Log {
     }
 }
 
-fn invalid(error: RecordError) -> AppendError {
+pub(crate) fn invalid(error: RecordError) -> AppendError {
     InvalidBatch::new(ErrorCode::CorruptMessage, error.to_string()).into()
 }
 

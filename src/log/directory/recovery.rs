@@ -93,6 +93,8 @@ struct Recovery<'a> {
     is_torn: bool,
     /// True if an earlier start has found a loss. Segments that do not fit may then be copies from another replica.
     awaits_salvage: bool,
+    /// True if records of a gap may be back. The catalog knows nothing of their transactions.
+    has_lost_bridge: bool,
     salvageable: BTreeSet<SalvageableFile>,
 }
 
@@ -146,6 +148,7 @@ impl<'a> Recovery<'a> {
             may_salvage: log.may_salvage,
             is_torn: false,
             awaits_salvage: false,
+            has_lost_bridge: false,
             salvageable: BTreeSet::new(),
             stored,
         }
@@ -153,7 +156,8 @@ impl<'a> Recovery<'a> {
 
     /// Reads the segments, from the lowest on.
     fn read_files(&mut self) -> Result<(), StorageError> {
-        let bases = self.list()?;
+        let mut bases = self.list()?;
+        self.set_aside_put_back(&mut bases)?;
         self.awaits_salvage = !self.salvageable.is_empty();
         if self.summary.rebuilt {
             self.derive_starts(bases.first().copied().unwrap_or(Offset::ZERO));
@@ -196,6 +200,23 @@ impl<'a> Recovery<'a> {
             self.take(Arc::new(segment), entry, sealed_long_ago)?;
         }
         missing.next().map_or(Ok(()), |gone| self.cut_at_missing(gone))
+    }
+
+    /// Makes the segments salvageable that somebody has put back over the bridges of their gaps.
+    fn set_aside_put_back(&mut self, bases: &mut Vec<Offset>) -> Result<(), StorageError> {
+        for base in self.incidents.bridges() {
+            let Some(entry) = self.stored.segments.get(&base) else { continue };
+            if bases.contains(&base) {
+                let segment = Segment::open(&self.shared.disk, &self.path, base)?;
+                if !segment.has_replaced(entry)? {
+                    continue;
+                }
+                self.salvageable.extend(self.shared.set_aside_salvageable(&segment, None)?);
+                bases.retain(|it| *it != base);
+            }
+            self.has_lost_bridge = true;
+        }
+        Ok(())
     }
 
     /// Finds the starts of a log that the catalog does not know, and whose segments begin at `first_base`.
@@ -568,7 +589,7 @@ impl<'a> Recovery<'a> {
         if !self.salvageable.is_empty() {
             // Once the catalog has forgotten those segments, only their names show that they were synced.
             opened.sync_directory()?;
-            if log_end < self.recovery_point {
+            if log_end < self.recovery_point && !self.has_lost_bridge {
                 opened.store_history(&self.stored, self.recovery_point)?;
             }
             *opened.salvageable.lock() = self.salvageable;

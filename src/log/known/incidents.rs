@@ -13,6 +13,9 @@ const MAX_REASON_BYTES: usize = 350;
 /// The reason of the incident with which an empty stand-in begins. Recovery looks for this text.
 pub(crate) const FOLDER_WAS_GONE: &str = "the folder of the log was gone";
 
+/// The reason of a gap that salvage has given up. Recovery looks for this text too.
+pub(crate) const GIVEN_UP: &str = "gone from the disk, and no replica offers a whole log";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum IncidentKind {
     /// Opening the log cut off its end, which was incomplete or followed a gap.
@@ -93,6 +96,11 @@ pub(crate) struct Incidents {
 }
 
 impl Incidents {
+    /// Returns the first offsets of the gaps that were given up. Their bridges begin there.
+    pub(crate) fn bridges(&self) -> impl Iterator<Item = Offset> {
+        self.kept.iter().filter(|it| it.reason == GIVEN_UP).map(|it| it.from)
+    }
+
     /// Restores the incidents from the catalog.
     pub(crate) fn from_stored(stored: Vec<Incident>) -> Self {
         Self { kept: stored.into(), added: 0, stored: 0 }

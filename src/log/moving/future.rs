@@ -103,7 +103,7 @@ impl LogDirectory {
         Ok(true)
     }
 
-    /// Sets aside a future log whose source is gone: its records may be the last copy.
+    /// Sets aside a future log whose source is gone, or has lost records: its records may be the last copy.
     pub async fn keep_future_aside(
         self: &Arc<Self>,
         topic_partition: &TopicPartition,

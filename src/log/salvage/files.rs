@@ -10,6 +10,7 @@ use crate::partition_log::{DirectoryShared, Log};
 use crate::segment::scan::Located;
 use crate::segment::{DAMAGED_SUFFIX, Segment, base_offset_of, file_name};
 use crate::shared::{damaged_ending, warn_of_damaged};
+use crate::stored::format::SegmentEntry;
 use crate::trim::set_aside::copy_aside;
 use ottla_record::{BatchHeader, HEADER_BYTES};
 use ottla_types::{LeaderEpoch, Offset};
@@ -134,6 +135,23 @@ impl Log {
             }
         }
         Ok(None)
+    }
+}
+
+impl Segment {
+    /// True if the file is longer than `entry` says, and does not begin with the batches that it describes.
+    pub(crate) fn has_replaced(&self, entry: &SegmentEntry) -> Result<bool, StorageError> {
+        let stored_bytes = u64::try_from(entry.size_bytes).unwrap_or(0);
+        if !(1..self.file_bytes()?).contains(&stored_bytes) {
+            return Ok(false);
+        }
+        let (mut position, mut next) = (0, self.base_offset());
+        while position < stored_bytes
+            && let Some(header) = header_at(self, position)?
+        {
+            (position, next) = (position + header.size_bytes() as u64, header.next_offset());
+        }
+        Ok((position, next) != (stored_bytes, Offset(entry.next_offset)))
     }
 }
 

@@ -6,17 +6,30 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use crate::error::{AppendError, InvalidBatch, StorageError};
+use crate::append::mirrored::invalid;
+use crate::error::{AppendError, SalvageError, StorageError};
 use crate::known::epochs::EpochHistory;
 use crate::partition_log::{Log, Writer};
 use crate::stored::StoredLog;
 use crate::stored::format::{EpochEntry, from_checked_bytes, to_checked_bytes};
 use ottla_record::{Batch, BatchBuilder, BatchHeader, EndTransactionMarker, RecordError, assign};
-use ottla_types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
+use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 pub(super) const HISTORY_FILE: &str = "salvage.history";
+/// With this file the operator accepts that transactions in doubt may get the wrong outcome.
+pub(super) const UNCLEAN_FILE: &str = "salvage.unclean";
+/// The size of a batch that ends a transaction.
+const MARKER_BYTES: usize = 78;
 
 type Ended = (ProducerId, ProducerEpoch, EndTransactionMarker);
+
+/// How a transaction has ended whose marker may have been in a gap. In the order in which they get the gap's offsets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Outcome {
+    Aborted,
+    Unknown,
+    Committed,
+}
 
 ottla_protocol::message! {
     /// A transaction that was aborted, or still open.
@@ -49,16 +62,16 @@ impl History {
         }
     }
 
-    /// Tells if the transaction that is open since `first` is committed in `gap`; `None` if it stays open. In doubt it is
-    /// aborted: otherwise the producer's next marker would decide it.
-    fn commits(&self, producer: ProducerId, first: Offset, gap: &Range<Offset>) -> Option<bool> {
+    /// Returns `None` if the transaction that is open since `first` stays open across `gap`.
+    fn outcome(&self, producer: ProducerId, first: Offset, gap: &Range<Offset>) -> Option<Outcome> {
         let uncommitted = self.uncommitted.iter().find(|it| {
             it.producer_id == producer.0 && (it.first_offset..it.last_offset).contains(&first.0)
         });
         match uncommitted {
             Some(it) if it.last_offset >= gap.end.0 => None,
-            Some(_) => Some(false),
-            None => Some(self.knows(gap.start)),
+            Some(it) if self.knows(Offset(it.last_offset)) => Some(Outcome::Aborted),
+            None if self.knows(gap.start) => Some(Outcome::Committed),
+            Some(_) | None => Some(Outcome::Unknown),
         }
     }
 }
@@ -89,28 +102,29 @@ impl Log {
             epochs: stored.epochs.iter().map(EpochEntry::from).chain(later_epochs).collect(),
             uncommitted: uncommitted.chain(later.uncommitted.iter().cloned()).collect(),
         };
-        self.write_or_remove_side_file(HISTORY_FILE, &to_checked_bytes(&history))
+        self.write_side_file(HISTORY_FILE, &to_checked_bytes(&history))
     }
 
-    /// Returns an empty one if the catalog was lost too. Blocks.
+    /// Returns an empty one if the catalog was lost too, or the file is corrupt. Blocks.
     pub(super) fn read_history(&self) -> Result<History, StorageError> {
         let path = self.path.join(HISTORY_FILE);
         match self.shared.disk.read(&path) {
-            Ok(bytes) => Ok(from_checked_bytes(&bytes).unwrap_or_default()),
+            Ok(bytes) => Ok(from_checked_bytes(&bytes).unwrap_or_else(|| {
+                tracing::error!(path = %path.display(), "the file is corrupt, and is ignored");
+                History::default()
+            })),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(History::default()),
             Err(error) => Err(StorageError::io("read", &path)(error)),
         }
     }
 
     /// Moves the log's end up to `to`. Each batch takes one offset, so a replica that ends in the gap can fetch from there.
-    pub(super) fn bridge(&self, to: Offset, history: &History) -> Result<(), AppendError> {
+    pub(super) fn bridge(&self, to: Offset, history: &History) -> Result<(), SalvageError> {
         let (gap, now) = (self.log_end_offset()..to, self.shared.clock.wall());
         let corrupt = self.corrupt_header_of(&gap)?;
         let mut writer = self.writer.lock();
-        let ended = self.ended_in(&writer, &gap, history, corrupt);
-        let batches = self
-            .bridge_of(&gap, history, ended)
-            .map_err(|error| InvalidBatch::new(ErrorCode::CorruptMessage, error.to_string()))?;
+        let ended = self.ended_in(&writer, &gap, history, corrupt)?;
+        let batches = self.bridge_of(&gap, history, ended).map_err(invalid)?;
         // A segment that is Kafka's too would be copied for this.
         if self.active().size_bytes() > 0 {
             self.roll(&mut writer, gap.start)?;
@@ -128,37 +142,61 @@ impl Log {
         Ok(())
     }
 
-    /// Returns the transactions whose markers may have been in `gap`. The aborts come first, as it may not have room for all.
+    /// Returns the markers that may have been in `gap`. A wrong or a missing one hides committed records, or shows aborted
+    /// ones, so only an unclean salvage guesses.
     fn ended_in(
         &self,
         writer: &Writer,
         gap: &Range<Offset>,
         history: &History,
         corrupt: Option<BatchHeader>,
-    ) -> Vec<Ended> {
-        let ended = writer.producers.states().iter().filter_map(|(id, state)| {
-            let committed = history.commits(*id, state.transaction_start?, gap)?;
-            let coordinator_epoch = LeaderEpoch(state.coordinator_epoch.max(0));
-            Some((*id, state.epoch, EndTransactionMarker { committed, coordinator_epoch }))
+    ) -> Result<Vec<Ended>, SalvageError> {
+        let consent = self.path.join(UNCLEAN_FILE);
+        let is_unclean = self.shared.disk.exists(&consent);
+        let open = writer.producers.states().iter().filter_map(|(id, state)| {
+            let first = state.transaction_start?;
+            Some((history.outcome(*id, first, gap)?, *id, first, state))
         });
-        let mut ended: Vec<Ended> = ended.collect();
-        if let Some(header) = corrupt {
+        let mut open: Vec<_> = open.collect();
+        // In a marker, the producer id or the control bit may be what is corrupt.
+        let is_data = |it: &BatchHeader| !it.is_control() && it.size_bytes() != MARKER_BYTES;
+        if let Some(header) = corrupt.filter(|it| is_unclean || is_data(it)) {
             // One batch is at most one producer's marker. The catalog knows better than its header.
-            ended.retain(|(id, _, marker)| {
-                let is_known = !marker.committed && history.knows(gap.start);
-                is_known || (header.is_control() && header.producer_id == *id)
+            open.retain(|(outcome, id, ..)| {
+                *outcome == Outcome::Aborted || (header.is_control() && header.producer_id == *id)
             });
         }
-        ended.sort_by_key(|(.., marker)| marker.committed);
+        open.sort_by_key(|(outcome, ..)| *outcome);
+        // If aborts fill the gap, no other marker was there.
         let room = usize::try_from(gap.end.since(gap.start)).unwrap_or(usize::MAX);
-        for (producer, ..) in ended.iter().take(room).filter(|_| !history.knows(gap.start)) {
-            let first = writer.producers.get(*producer).and_then(|it| it.transaction_start);
-            tracing::error!(log = %self.topic_partition, %producer, from = %first.unwrap_or(gap.start), "nothing tells how a transaction has ended: its records before the gap count as aborted");
+        if open.get(room - 1).is_some_and(|(outcome, ..)| *outcome == Outcome::Aborted) {
+            open.truncate(room);
         }
-        for (producer, ..) in ended.iter().skip(room) {
-            tracing::warn!(log = %self.topic_partition, %producer, "a transaction stays open across the gap: if its marker was there, the producer's next one decides it");
+        let mut ended = Vec::new();
+        for (outcome, producer, first, state) in open {
+            let has_room = ended.len() < room;
+            if !is_unclean && (outcome == Outcome::Unknown || !has_room) {
+                return Err(SalvageError::TransactionInDoubt {
+                    gap: gap.clone(),
+                    producer,
+                    first,
+                    consent,
+                });
+            }
+            if !has_room {
+                tracing::error!(log = %self.topic_partition, %producer, from = %first, "a transaction stays open across the gap: if its marker was there, the producer's next one decides it");
+                continue;
+            }
+            if outcome == Outcome::Unknown {
+                tracing::error!(log = %self.topic_partition, %producer, from = %first, "nothing tells how a transaction has ended: its records before the gap count as aborted");
+            }
+            let marker = EndTransactionMarker {
+                committed: outcome == Outcome::Committed,
+                coordinator_epoch: LeaderEpoch(state.coordinator_epoch.max(0)),
+            };
+            ended.push((producer, state.epoch, marker));
         }
-        ended
+        Ok(ended)
     }
 
     fn bridge_of(

@@ -14,17 +14,15 @@ use crate::directory::tail::{NoBatch, check_batch};
 use crate::error::{SalvageError, StorageError};
 use crate::known::applied::seen_at;
 use crate::known::epochs::EpochHistory;
-use crate::known::incidents::IncidentKind;
+use crate::known::incidents::{GIVEN_UP, IncidentKind};
 use crate::known::salvageable::{Remains, SalvageableFile};
 use crate::partition_log::{Log, Starts, Trimming};
 use crate::segment::{Segment, file_name};
 use crate::trim::anew::Beginning;
-use gap::{HISTORY_FILE, History};
+use gap::{HISTORY_FILE, History, UNCLEAN_FILE};
 use ottla_record::Batch;
 use ottla_storage::offload;
 use ottla_types::{LeaderEpoch, Offset};
-
-const LOST: &str = "gone from the disk, and no replica offers a whole log";
 
 impl Log {
     /// Returns what is left of the log, if it has lost synced records and has not got them back.
@@ -78,7 +76,6 @@ impl Log {
             self.truncate_to_blocking(self.log_end_offset())?;
         }
         let trimming = self.trimming.lock();
-        let mut end = Offset(history.end_offset);
         while let Some(file) = next() {
             self.check_open()?;
             if let Some(segment) = self.verified(&file)? {
@@ -88,10 +85,9 @@ impl Log {
                 self.retire(&file)?;
             }
             self.salvageable.lock().remove(&file);
-            end = end.max(file.end);
         }
-        // The last records may be lost too.
-        self.skip_to(&trimming, end, &history, is_tiered)?;
+        // The last records may be lost too. No transaction is in doubt there: the history knows which were open at its end.
+        self.skip_to(&trimming, Offset(history.end_offset), &history, is_tiered)?;
         self.active().unshare()?;
         Ok(self.retire_all()?)
     }
@@ -144,11 +140,6 @@ impl Log {
         if to <= from {
             return Ok(());
         }
-        let last = to.plus(-1);
-        tracing::error!(
-            log = %self.topic_partition,
-            "the records at offsets {from} to {last} are {LOST}: the log goes on behind them. Remote storage, or files that other replicas have set aside, may still have those records"
-        );
         if self.is_empty() {
             let (mut starts, mut epochs) = (Starts::at(to), EpochHistory::default());
             if is_tiered || self.starts().has_remote() {
@@ -161,7 +152,12 @@ impl Log {
         } else {
             self.bridge(to, history)?;
         }
-        self.note_incident(IncidentKind::Lost, from, to, 0, LOST);
+        let last = to.plus(-1);
+        tracing::error!(
+            log = %self.topic_partition,
+            "the records at offsets {from} to {last} are {GIVEN_UP}: the log goes on behind them. Remote storage, or files that other replicas have set aside, may still have those records"
+        );
+        self.note_incident(IncidentKind::Lost, from, to, 0, GIVEN_UP);
         Ok(())
     }
 
@@ -212,6 +208,8 @@ impl Log {
     fn retire_all(&self) -> Result<(), StorageError> {
         // Until then the files have the only durable copy here.
         self.flush_blocking()?;
+        // It must not decide a later loss.
+        self.remove_side_file(UNCLEAN_FILE)?;
         let files = self.salvageable.lock().clone();
         files.iter().try_for_each(|file| self.retire(file))?;
         self.sync_directory()?;

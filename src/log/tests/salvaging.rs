@@ -8,7 +8,7 @@ use super::tiering::reopen;
 use super::world::*;
 use crate::segment::file_name;
 use crate::to_kafka::{StageError, Staging};
-use crate::{AppendOrigin, Log, Segment};
+use crate::{AppendOrigin, Log, SalvageError, Segment};
 use ottla_record::{Batch, BatchBuilder, HEADER_BYTES, batches};
 use ottla_storage::{Disk, MemoryCatalog};
 use ottla_types::{BrokerEpoch, LeaderEpoch, Offset};
@@ -102,6 +102,28 @@ fn assert_keeps(found: &Log, whole: &Whole, lost: &[Range<Offset>], is_exact: bo
     assert_eq!(found.remains(), None, "{case}");
 }
 
+/// Salvages the log. Returns true if that was refused until it was allowed to be unclean.
+fn assert_is_exact_or_refused(
+    log: &Log,
+    whole: &Whole,
+    lost: &[Range<Offset>],
+    case: &str,
+) -> bool {
+    let refusal = log.salvage_blocking(false).err();
+    if let Some(refusal) = &refusal {
+        let SalvageError::TransactionInDoubt { gap, consent, .. } = refusal else {
+            panic!("{refusal}")
+        };
+        assert_eq!(log.salvage_blocking(false).unwrap_err().to_string(), refusal.to_string());
+        assert_eq!(log.log_end_offset(), gap.start, "{case}");
+        log.shared.disk.write_atomic(consent, &[]).unwrap();
+        log.salvage_blocking(false).unwrap();
+        assert!(!log.shared.disk.exists(consent), "{case}");
+    }
+    assert_keeps(log, whole, lost, refusal.is_none(), case);
+    refusal.is_some()
+}
+
 fn salvaged(world: &World, has_lost_catalog: bool) -> Arc<Log> {
     let (_directory, log) = reopen(world, has_lost_catalog);
     log.salvage_blocking(false).unwrap();
@@ -123,8 +145,8 @@ fn rule_salvage_keeps_all_that_any_two_missing_segments_leave() {
                 let is_offered = offset < offered.gapless_end || is_in(&offered.later);
                 assert_ne!(is_offered, is_in(&lost), "{case}: {offset}");
             }
-            found.salvage_blocking(false).unwrap();
-            assert_keeps(&found, &whole, &lost, has_catalog, &case);
+            let was_refused = assert_is_exact_or_refused(&found, &whole, &lost, &case);
+            assert!(!(was_refused && has_catalog), "{case}");
             if has_catalog && pair[0] > 0 {
                 assert_eq!(found.epochs(), whole.epochs(), "{case}");
             }
@@ -212,6 +234,41 @@ fn rule_salvage_makes_the_log_whole_if_the_missing_records_are_put_back() {
     }
 }
 
+#[test]
+fn rule_salvage_takes_segments_that_are_put_back_after_a_refusal_or_over_a_bridge() {
+    let mut refusals = 0;
+    for seed in 0..12 {
+        let ((world, whole), removed) = (written(seed), if seed < 6 { [1, 3] } else { [1, 2] });
+        let paths = removed.map(|index| segment(&whole, index).path().to_owned());
+        let saved = paths.map(|path| (world.disk.read(&path).unwrap(), path));
+        remove(&world, &whole, &removed);
+        let (directory, log) = reopen(&world, seed % 2 == 0);
+        refusals += usize::from(log.salvage_blocking(false).is_err());
+        directory.close_blocking().unwrap();
+        let world = world.kill();
+        saved.iter().for_each(|(bytes, path)| world.disk.write_atomic(path, bytes).unwrap());
+        assert_keeps(&salvaged(&world, seed % 2 == 0), &whole, &[], true, &seed.to_string());
+    }
+    assert!(refusals > 0);
+}
+
+#[test]
+fn rule_salvage_commits_no_aborted_transaction_if_half_of_a_bridged_gap_is_put_back() {
+    for seed in 0..12 {
+        let (world, whole) = written(seed);
+        let first = segment(&whole, 1);
+        let saved = world.disk.read(first.path()).unwrap();
+        let lost = remove(&world, &whole, &[1, 2]);
+        let (directory, log) = reopen(&world, false);
+        log.salvage_blocking(false).unwrap();
+        directory.close_blocking().unwrap();
+        let world = world.kill();
+        world.disk.write_atomic(first.path(), &saved).unwrap();
+        let (_directory, log) = reopen(&world, false);
+        assert_is_exact_or_refused(&log, &whole, &lost[1..], &seed.to_string());
+    }
+}
+
 #[tokio::test]
 async fn rule_salvage_takes_nothing_back_after_the_log_has_gone_another_way() {
     for was_in_sync in [true, false] {
@@ -259,13 +316,14 @@ fn rule_salvage_keeps_unsynced_records_if_only_the_process_has_died() {
     let (world, whole) = unsynced();
     let killed = world.kill();
     let lost = remove(&killed, &whole, &[1]);
-    assert_keeps(&salvaged(&killed, false), &whole, &lost, false, "missing");
+    assert_is_exact_or_refused(&reopen(&killed, false).1, &whole, &lost, "missing");
     for nth in 0..12 {
         let killed = unsynced().0.kill();
         let lost = corrupt(&killed, &segment(&whole, 1), nth);
         // A batch with data has ended no transaction.
         let is_data = whole.content.iter().any(|it| it.0 == lost.start);
-        assert_keeps(&salvaged(&killed, false), &whole, &[lost], is_data, &format!("batch {nth}"));
+        let (case, (_directory, log)) = (format!("batch {nth}"), reopen(&killed, false));
+        assert_ne!(assert_is_exact_or_refused(&log, &whole, &[lost], &case), is_data, "{case}");
     }
 }
 
@@ -280,6 +338,74 @@ fn rule_salvage_keeps_the_history_through_a_second_loss() {
         let found = salvaged(&world, false);
         assert_keeps(&found, &whole, &lost, true, &format!("seed {seed}"));
         assert_eq!(found.epochs(), whole.epochs());
+    }
+}
+
+#[test]
+fn rule_salvage_guesses_no_outcome_if_its_history_is_corrupt_or_gone() {
+    let mut refusals = 0;
+    for seed in 0..12 {
+        let (world, whole) = written(seed);
+        let lost = remove(&world, &whole, &[2]);
+        world.open().close_blocking().unwrap();
+        let (world, path) = (world.kill(), whole.path().join("salvage.history"));
+        let bytes = world.disk.read(&path).unwrap();
+        match seed % 3 {
+            0 => world.disk.remove_file(&path).unwrap(),
+            1 => world.disk.write_atomic(&path, &bytes[1..]).unwrap(),
+            _ => world.disk.write_atomic(&path, &[]).unwrap(),
+        }
+        let (_directory, log) = reopen(&world, false);
+        refusals += usize::from(assert_is_exact_or_refused(&log, &whole, &lost, &seed.to_string()));
+    }
+    assert!(refusals > 0);
+}
+
+#[test]
+fn rule_salvage_does_not_guess_whose_marker_is_corrupt() {
+    let mut refusals = 0;
+    for seed in 0..30 {
+        let (world, whole) = written(seed);
+        remove(&world, &whole, &[0]);
+        let rotten = segment(&whole, 3);
+        let mut bytes = world.disk.read(rotten.path()).unwrap();
+        let all: Vec<_> = batches(&bytes.clone().into()).map(Result::unwrap).collect();
+        let Some(nth) = all.iter().position(|it| it.header.is_control()) else { continue };
+        let marker = &mut bytes[all[..nth].iter().map(|it| it.bytes.len()).sum()..];
+        match seed % 3 {
+            0 => marker[..HEADER_BYTES].fill(0),
+            // The control bit, and the producer id.
+            1 => marker[22] ^= 0x20,
+            _ => marker[49] ^= 1,
+        }
+        world.disk.write_atomic(rotten.path(), &bytes).unwrap();
+        let (_directory, log) = reopen(&world, false);
+        match log.salvage_blocking(false) {
+            Ok(()) => {
+                let lost = Offset::ZERO..segment(&whole, 1).base_offset();
+                assert_keeps(&log, &whole, &[lost], true, &seed.to_string());
+            }
+            Err(SalvageError::TransactionInDoubt { gap, .. }) => {
+                assert_eq!(gap, all[nth].header.base_offset..all[nth].header.next_offset());
+                refusals += 1;
+            }
+            Err(other) => panic!("{other}"),
+        }
+    }
+    assert!(refusals > 0);
+}
+
+#[test]
+fn rule_salvage_keeps_the_catalogs_history_while_the_disk_has_no_room_for_it() {
+    for seed in 0..6 {
+        let (world, whole) = written(seed);
+        let lost = remove(&world, &whole, &[2]);
+        world.disk.set_capacity(Some(0));
+        assert!(world.try_open().is_err());
+        let world = world.kill();
+        world.disk.set_capacity(None);
+        let (_directory, log) = reopen(&world, false);
+        assert!(!assert_is_exact_or_refused(&log, &whole, &lost, &seed.to_string()));
     }
 }
 

@@ -135,7 +135,7 @@ impl LogEndReports {
 
     fn explain(&self, lost: &[Report]) {
         let image = self.metadata.image();
-        let partial = logs_with_gaps(&image, self.node_id, &self.directories);
+        let partial = logs_with_gaps(&image, lost);
         if !partial.is_empty() {
             tracing::warn!(
                 "there is no leader for {}: this broker has lost segments, and has set the later ones aside. Start \
@@ -226,20 +226,17 @@ fn has_gap((_, remains): &Report) -> bool {
     remains.as_ref().is_some_and(|it| !it.later.is_empty())
 }
 
-/// Names the partitions without a leader whose logs have gaps on `node`, each with the offsets that it lacks.
-pub fn logs_with_gaps(
-    image: &Image,
-    node: NodeId,
-    directories: &[Arc<LogDirectory>],
-) -> Vec<String> {
-    let reports = awaited(image, node, directories).into_iter();
-    let named =
-        reports.filter(|it| has_gap(it) && is_lost(image, &it.0)).filter_map(|(log, remains)| {
-            let gaps: Vec<_> =
-                remains?.gaps().map(|it| format!("{} to {}", it.start, it.end.plus(-1))).collect();
-            let (name, gaps) = (name_of(image, &log)?, first_of(&gaps, MOST_NAMED));
-            Some(format!("{name} (offsets {gaps} are missing here)"))
-        });
+/// Names the logs that have gaps, each with the offsets that it lacks.
+fn logs_with_gaps(image: &Image, reports: &[Report]) -> Vec<String> {
+    let named = reports.iter().filter(|it| has_gap(it)).filter_map(|(log, remains)| {
+        let gaps: Vec<_> = remains
+            .as_ref()?
+            .gaps()
+            .map(|it| format!("{} to {}", it.start, it.end.plus(-1)))
+            .collect();
+        let (name, gaps) = (name_of(image, log)?, first_of(&gaps, MOST_NAMED));
+        Some(format!("{name} (offsets {gaps} are missing here)"))
+    });
     named.collect()
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::cluster::{Cluster, batch, eventually, orders, records, settings};
 use super::held_offload::Held;
 use ottla_storage::Disk;
+use ottla_topic_config::TopicConfig;
 use ottla_types::{DirectoryId, ErrorCode, Offset, TimestampMs, TopicId, TopicPartition};
 
 const DATA: &str = "/data";
@@ -359,4 +360,38 @@ async fn rule_eligible_source_of_a_move_in_doubt_stays_as_a_stand_in() {
         let found = (log.log_end_offset(), log.is_stand_in(), log.moving_to());
         assert_eq!(found, (Offset(20), true, None), "replaced: {is_target_replaced}");
     }
+}
+
+#[tokio::test]
+async fn rule_salvage_log_dir_move_deletes_neither_its_longer_copy_nor_salvageable_segments() {
+    let mut cluster = Cluster::start(1, TopicConfig { segment_bytes: 2_000, ..settings(1) }).await;
+    cluster.create("orders", &[1]);
+    cluster.until_leading(1).await;
+    let log = cluster.log_on(1);
+    while log.segment_count() < 4 {
+        cluster.produce(1, 3, -1).await.unwrap();
+    }
+    let (missing, end) = (Arc::clone(&log.sealed_segments()[1]), log.log_end_offset());
+    let second = cluster.node(1).second.clone().unwrap();
+    let future =
+        second.create_future_blocking(&orders(), log.topic_id(), settings(1), Offset(0)).unwrap();
+    while future.copy_from(&log, 1 << 20).unwrap() > 0 {}
+    second.checkpoint().await.unwrap();
+    cluster.node(1).directory.checkpoint().await.unwrap();
+    cluster.kill(1).await;
+    cluster.machine(1).disk.remove_file(missing.path()).unwrap();
+    cluster.change(None, &[]);
+    cluster.run(1).await;
+    let second = cluster.node(1).second.clone().unwrap();
+    eventually("the copy to be set aside", || second.strays().unwrap().len() == 1).await;
+
+    until_in(&cluster, 1, DATA).await;
+    move_to(&cluster, 1, MORE).await.unwrap();
+    let copied = || second.future(&orders()).map(|it| it.log_end_offset());
+    eventually("a new copy to reach the gap", || copied() == Some(missing.base_offset())).await;
+    assert!(lies_in(&cluster, 1).starts_with(DATA));
+    cluster.recover(1);
+    cluster.until_leading(1).await;
+    until_in(&cluster, 1, MORE).await;
+    assert_eq!(cluster.produce(1, 3, -1).await, Ok(end));
 }
