@@ -10,7 +10,7 @@ use crate::segment::file_name;
 use crate::to_kafka::{StageError, Staging};
 use crate::{AppendOrigin, Log, SalvageError, Segment};
 use ottla_record::{Batch, BatchBuilder, HEADER_BYTES, batches};
-use ottla_storage::{Disk, MemoryCatalog};
+use ottla_storage::{Disk, MemoryCatalog, Operation};
 use ottla_types::{BrokerEpoch, LeaderEpoch, Offset};
 
 /// The batches with data, each with its epoch, its checksum, and whether it is aborted or undecided.
@@ -397,15 +397,15 @@ fn rule_salvage_does_not_guess_whose_marker_is_corrupt() {
 
 #[test]
 fn rule_salvage_keeps_the_catalogs_history_while_the_disk_has_no_room_for_it() {
-    for seed in 0..6 {
-        let (world, whole) = written(seed);
+    for nth in 1.. {
+        let (world, whole) = written(1);
         let lost = remove(&world, &whole, &[2]);
-        world.disk.set_capacity(Some(0));
-        assert!(world.try_open().is_err());
-        let world = world.kill();
-        world.disk.set_capacity(None);
-        let (_directory, log) = reopen(&world, false);
-        assert!(!assert_is_exact_or_refused(&log, &whole, &lost, &seed.to_string()));
+        world.disk.fail(Operation::Grow, nth);
+        drop(world.try_open());
+        if world.disk.fails_later(Operation::Grow) {
+            break;
+        }
+        assert_keeps(&salvaged(&world.kill(), false), &whole, &lost, true, &format!("write {nth}"));
     }
 }
 
