@@ -190,6 +190,12 @@ impl Tiers {
         let exists = |place: &TopicIdPartition| image.topic_by_id(place.topic_id).is_some();
         self.partitions.retain(|place, _| exists(place));
         self.scene.lock().leaders.retain(|place, _| exists(place));
+        let moment = Moment { plan: &self.plan, latest: self.latest, around: &self.around };
+        for tiered in self.partitions.values_mut() {
+            if let Some(registered) = image.partition(&tiered.name) {
+                tiered.look_at_former_leaders(&registered.replicas, &moment)?;
+            }
+        }
         for (place, segment) in changes {
             let key = segment.key(place).to_string();
             self.around.trace.note("remote", format_args!("{key} is {:?}", segment.state));

@@ -5,10 +5,11 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use ottla_log::Log;
 use ottla_record::BatchHeader;
 use ottla_replication::Partition;
 use ottla_types::remote::{RemoteSegment, RemoteSegmentId};
-use ottla_types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use ottla_types::{LeaderEpoch, NodeId, Offset, TimestampMs, TopicPartition};
 
 use super::ledger::{self, Epochs, Ledger};
 use super::plan::TieringPlan;
@@ -37,6 +38,8 @@ pub struct Tiered {
     is_unchecked: bool,
     /// The first offset of the newest leader's active segment.
     sealed_end: Offset,
+    /// The log of each node that has led, until that node has let go of it.
+    led: BTreeMap<i32, Arc<Log>>,
 }
 
 impl Tiered {
@@ -49,6 +52,7 @@ impl Tiered {
             deleted: BTreeMap::new(),
             is_unchecked: false,
             sealed_end: Offset::ZERO,
+            led: BTreeMap::new(),
         }
     }
 
@@ -62,23 +66,18 @@ impl Tiered {
         let (log, recorder) = (partition.log(), &moment.around.recorder);
         if let Some(epoch) = partition.leadership_epoch() {
             self.ledger.note_leader(epoch, &log);
+            self.led.insert(node, Arc::clone(&log));
             if epoch == self.ledger.newest_reign() {
                 self.sealed_end =
                     log.sealed_segments().last().map_or(Offset::ZERO, |it| it.next_offset());
             }
         }
         self.ledger.stable = self.ledger.stable.max(log.last_stable_offset());
-        let start = log.log_start_offset();
-        if start > self.ledger.start {
-            // Retention by size has counted the batches of this step too.
-            if !self.ledger.learn(&log) {
-                return Ok(());
-            }
-            let of = recorder.log(partition.topic_id().0, self.name.partition.0);
-            let (requested, retention) = (recorder.requested_start(of), moment.plan.retention);
-            replicas::check_start(&self.ledger, start, requested, retention, moment.latest)?;
-            self.ledger.start = start;
+        // Retention by size has counted the batches of this step too.
+        if log.log_start_offset() > self.ledger.start && !self.ledger.learn(&log) {
+            return Ok(());
         }
+        self.check_start(&log, moment)?;
         let now = Replica::of(partition, &log);
         let before = self.replicas.get(&node).filter(|before| before.is(partition));
         let ends = |replica: &Replica| (replica.local_start, replica.log_end);
@@ -104,6 +103,36 @@ impl Tiered {
                 .map_err(|what| format!("is truncated among its remote records, and {what}"))?;
         }
         self.replicas.insert(node, now);
+        Ok(())
+    }
+
+    /// A leader may move its log start in the step in which a reassignment takes its replica away. Nobody else has that
+    /// start then, but the deletion of the objects below it can still be committed.
+    pub fn look_at_former_leaders(
+        &mut self,
+        replicas: &[NodeId],
+        moment: &Moment<'_>,
+    ) -> Result<(), String> {
+        for (node, log) in std::mem::take(&mut self.led) {
+            if !replicas.contains(&NodeId(node)) {
+                self.check_start(&log, moment)
+                    .map_err(|what| format!("n{node}: {} {what}", self.name))?;
+            }
+            if Arc::strong_count(&log) > 1 {
+                self.led.insert(node, log);
+            }
+        }
+        Ok(())
+    }
+
+    fn check_start(&mut self, log: &Log, moment: &Moment<'_>) -> Result<(), String> {
+        let (start, recorder) = (log.log_start_offset(), &moment.around.recorder);
+        if start > self.ledger.start {
+            let of = recorder.log(log.topic_id().0, self.name.partition.0);
+            let (requested, retention) = (recorder.requested_start(of), moment.plan.retention);
+            replicas::check_start(&self.ledger, start, requested, retention, moment.latest)?;
+            self.ledger.start = start;
+        }
         Ok(())
     }
 
