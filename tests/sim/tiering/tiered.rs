@@ -114,7 +114,9 @@ impl Tiered {
         moment: &Moment<'_>,
     ) -> Result<(), String> {
         for (node, log) in std::mem::take(&mut self.led) {
-            if !replicas.contains(&NodeId(node)) {
+            if !replicas.contains(&NodeId(node)) && log.log_start_offset() > self.ledger.start {
+                // Its files may be gone already. The start is judged all the same: no later step shows it.
+                self.ledger.learn(&log);
                 self.check_start(&log, moment)
                     .map_err(|what| format!("n{node}: {} {what}", self.name))?;
             }
