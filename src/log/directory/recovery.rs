@@ -156,8 +156,8 @@ impl<'a> Recovery<'a> {
 
     /// Reads the segments, from the lowest on.
     fn read_files(&mut self) -> Result<(), StorageError> {
-        let mut bases = self.list()?;
-        self.set_aside_put_back(&mut bases)?;
+        let sizes = self.list()?;
+        let bases = self.without_put_back(sizes)?;
         self.awaits_salvage = !self.salvageable.is_empty();
         if self.summary.rebuilt {
             self.derive_starts(bases.first().copied().unwrap_or(Offset::ZERO));
@@ -202,21 +202,29 @@ impl<'a> Recovery<'a> {
         missing.next().map_or(Ok(()), |gone| self.cut_at_missing(gone))
     }
 
-    /// Makes the segments salvageable that somebody has put back over the bridges of their gaps.
-    fn set_aside_put_back(&mut self, bases: &mut Vec<Offset>) -> Result<(), StorageError> {
-        for base in self.incidents.bridges() {
+    /// Makes the segments salvageable that somebody has put back, as over the bridges of their gaps. Returns the others.
+    fn without_put_back(
+        &mut self,
+        mut sizes: BTreeMap<Offset, u64>,
+    ) -> Result<Vec<Offset>, StorageError> {
+        // A follower has no incident for a bridge, and a leader forgets it. But only the active segment may have grown.
+        let sealed = self.stored.segments.iter().rev().skip(1);
+        let grown = sealed
+            .filter(|(base, it)| sizes.get(base).copied() > u64::try_from(it.size_bytes).ok());
+        let suspects = grown.map(|(base, _)| *base).chain(self.incidents.bridges());
+        for base in suspects.collect::<BTreeSet<_>>() {
             let Some(entry) = self.stored.segments.get(&base) else { continue };
-            if bases.contains(&base) {
+            if sizes.contains_key(&base) {
                 let segment = Segment::open(&self.shared.disk, &self.path, base)?;
                 if !segment.has_replaced(entry)? {
                     continue;
                 }
                 self.salvageable.extend(self.shared.set_aside_salvageable(&segment, None)?);
-                bases.retain(|it| *it != base);
+                sizes.remove(&base);
             }
             self.has_lost_bridge = true;
         }
-        Ok(())
+        Ok(sizes.into_keys().collect())
     }
 
     /// Finds the starts of a log that the catalog does not know, and whose segments begin at `first_base`.
@@ -262,10 +270,11 @@ impl<'a> Recovery<'a> {
         self.start_file.iter().flatten().next().map_or(&[], |file| &file.epochs)
     }
 
-    fn list(&mut self) -> Result<Vec<Offset>, StorageError> {
+    /// Returns the sizes of the segments, by their base offsets.
+    fn list(&mut self) -> Result<BTreeMap<Offset, u64>, StorageError> {
         let disk = &self.shared.disk;
         let entries = disk.list(&self.path).map_err(StorageError::io("list", &self.path))?;
-        let mut bases: Vec<Offset> = Vec::new();
+        let mut sizes = BTreeMap::new();
         for entry in entries {
             if entry.name.ends_with(DELETED_SUFFIX) {
                 self.shared.discard_later(self.path.join(&entry.name), Duration::ZERO);
@@ -284,11 +293,10 @@ impl<'a> Recovery<'a> {
             } else if entry.name == STAND_IN {
                 self.is_stand_in = true;
             } else if let Some(base) = base_offset_of(&entry.name) {
-                bases.push(base);
+                sizes.insert(base, entry.size_bytes);
             }
         }
-        bases.sort_unstable();
-        Ok(bases)
+        Ok(sizes)
     }
 
     /// Removes the segments below the recovery point that the catalog does not know: they do not

@@ -8,7 +8,7 @@ use super::tiering::reopen;
 use super::world::*;
 use crate::segment::file_name;
 use crate::to_kafka::{StageError, Staging};
-use crate::{AppendOrigin, Log, SalvageError, Segment};
+use crate::{AppendOrigin, IncidentKind, KEPT_INCIDENTS, Log, SalvageError, Segment};
 use ottla_record::{Batch, BatchBuilder, HEADER_BYTES, batches};
 use ottla_storage::{Disk, MemoryCatalog, Operation};
 use ottla_types::{BrokerEpoch, LeaderEpoch, Offset};
@@ -250,6 +250,25 @@ fn rule_salvage_takes_segments_that_are_put_back_after_a_refusal_or_over_a_bridg
         assert_keeps(&salvaged(&world, seed % 2 == 0), &whole, &[], true, &seed.to_string());
     }
     assert!(refusals > 0);
+}
+
+#[test]
+fn rule_salvage_takes_a_segment_that_is_put_back_over_a_bridge_whose_incident_is_forgotten() {
+    for seed in 0..6 {
+        let (world, whole) = written(seed);
+        let path = segment(&whole, 1).path().to_owned();
+        let saved = world.disk.read(&path).unwrap();
+        remove(&world, &whole, &[1]);
+        let (directory, log) = reopen(&world, false);
+        log.salvage_blocking(false).unwrap();
+        for _ in 0..KEPT_INCIDENTS {
+            log.note_incident(IncidentKind::Truncated, Offset::ZERO, Offset::ZERO, 0, "failover");
+        }
+        directory.close_blocking().unwrap();
+        let world = world.kill();
+        world.disk.write_atomic(&path, &saved).unwrap();
+        assert_keeps(&salvaged(&world, false), &whole, &[], true, &seed.to_string());
+    }
 }
 
 #[test]
