@@ -286,6 +286,7 @@ impl Cleaning {
 
     fn reader(&mut self, segment: Arc<Segment>, from: Offset) -> BatchReader {
         let position = segment.with_index(|index| index.position_for_offset(from));
+        let position = segment.checked_position(position);
         let buffer = std::mem::take(&mut self.buffer);
         BatchReader::new(segment, position, self.limits.read_bytes, buffer)
     }

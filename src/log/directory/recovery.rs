@@ -207,23 +207,24 @@ impl<'a> Recovery<'a> {
         &mut self,
         mut sizes: BTreeMap<Offset, u64>,
     ) -> Result<Vec<Offset>, StorageError> {
-        // A follower has no incident for a bridge, and a leader forgets it. But only the active segment may have grown.
-        let sealed = self.stored.segments.iter().rev().skip(1);
-        let grown = sealed
-            .filter(|(base, it)| sizes.get(base).copied() > u64::try_from(it.size_bytes).ok());
-        let suspects = grown.map(|(base, _)| *base).chain(self.incidents.bridges());
-        for base in suspects.collect::<BTreeSet<_>>() {
-            let Some(entry) = self.stored.segments.get(&base) else { continue };
-            if sizes.contains_key(&base) {
-                let segment = Segment::open(&self.shared.disk, &self.path, base)?;
-                if !segment.has_replaced(entry)? {
-                    continue;
-                }
-                self.salvageable.extend(self.shared.set_aside_salvageable(&segment, None)?);
-                sizes.remove(&base);
+        for (base, entry) in &self.stored.segments {
+            if sizes.get(base).copied() <= u64::try_from(entry.size_bytes).ok() {
+                continue;
             }
-            self.has_lost_bridge = true;
+            let segment = Segment::open(&self.shared.disk, &self.path, *base)?;
+            let mark = self.stored.marks.get(base).and_then(|marks| marks.last());
+            let is_sealed = self.stored.segments.keys().next_back() != Some(base);
+            if segment.has_replaced(entry, mark, is_sealed)? {
+                self.salvageable.extend(match self.may_salvage {
+                    true => self.shared.set_aside_salvageable(&segment, None)?,
+                    false => self.shared.set_aside_file(segment.path()).map(|_| None)?,
+                });
+                sizes.remove(base);
+                self.has_lost_bridge = true;
+            }
         }
+        let is_gone = |base| self.stored.segments.contains_key(&base) && !sizes.contains_key(&base);
+        self.has_lost_bridge |= self.incidents.bridges().any(is_gone);
         Ok(sizes.into_keys().collect())
     }
 

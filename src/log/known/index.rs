@@ -96,6 +96,12 @@ impl SegmentIndex {
         after.checked_sub(1).map(|index| self.entries[index])
     }
 
+    /// The last entry whose batch begins below `position`.
+    pub(crate) fn entry_below(&self, position: u64) -> Option<IndexEntry> {
+        let after = self.entries.partition_point(|entry| entry.position < position);
+        after.checked_sub(1).map(|index| self.entries[index])
+    }
+
     /// The position from which to look for the first batch with a timestamp of at least
     /// `timestamp`.
     pub fn position_for_timestamp(&self, timestamp: TimestampMs) -> u64 {

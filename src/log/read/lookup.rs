@@ -21,7 +21,10 @@ impl Log {
             if segment.max_timestamp() < timestamp || segment.next_offset() <= log_start {
                 continue;
             }
-            let from = segment.with_index(|index| index.position_for_timestamp(timestamp));
+            // One entry early: a stale mark may fit its batch, and still have the timestamp of removed ones.
+            let entry =
+                segment.with_index(|it| it.entry_below(it.position_for_timestamp(timestamp)));
+            let from = segment.checked_position(entry.map_or(0, |entry| entry.position));
             for located in Headers::new(segment, from, segment.size_bytes()) {
                 let located = located?;
                 let header = &located.header;
@@ -53,7 +56,8 @@ impl Log {
         let Some((max_timestamp, segment)) = newest else { return Ok(None) };
         let position = segment.with_index(|index| index.max_timestamp_position());
         let is_older = |it: &Located| it.header.max_timestamp < max_timestamp;
-        let mut headers = Headers::new(segment, position, segment.size_bytes());
+        let mut headers =
+            Headers::new(segment, segment.checked_position(position), segment.size_bytes());
         let Some(located) = headers.find(|located| !located.as_ref().is_ok_and(is_older)) else {
             return Ok(None);
         };

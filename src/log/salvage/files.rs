@@ -1,10 +1,12 @@
 //! Sets salvageable segments aside. Their names say all that is needed to take them back, so that neither a crash nor a
 //! lost catalog forgets one.
 
+use std::cmp::Ordering;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use crate::error::{ReadError, StorageError};
+use crate::known::index::IndexEntry;
 use crate::known::salvageable::{SALVAGEABLE, SalvageableFile};
 use crate::partition_log::{DirectoryShared, Log};
 use crate::segment::scan::Located;
@@ -139,19 +141,46 @@ impl Log {
 }
 
 impl Segment {
-    /// True if the file is longer than `entry` says, and does not begin with the batches that it describes.
-    pub(crate) fn has_replaced(&self, entry: &SegmentEntry) -> Result<bool, StorageError> {
-        let stored_bytes = u64::try_from(entry.size_bytes).unwrap_or(0);
-        if !(1..self.file_bytes()?).contains(&stored_bytes) {
+    /// True if the file, which is longer than `entry` says, does not have the batches that it describes. Their last `mark`
+    /// bounds what is read.
+    pub(crate) fn has_replaced(
+        &self,
+        entry: &SegmentEntry,
+        mark: Option<&IndexEntry>,
+        is_sealed: bool,
+    ) -> Result<bool, StorageError> {
+        let (stored_bytes, end) =
+            (u64::try_from(entry.size_bytes).unwrap_or(0), Offset(entry.next_offset));
+        let following = header_at(self, stored_bytes)?;
+        if stored_bytes == 0 || following.as_ref().is_some_and(|it| it.base_offset == end) {
             return Ok(false);
         }
         let (mut position, mut next) = (0, self.base_offset());
+        // A mark may be loose or stale, so one that does not fit proves nothing.
+        if let Some(mark) = mark.filter(|it| it.position < stored_bytes)
+            && header_at(self, mark.position)?.is_some_and(|it| it.base_offset == mark.offset)
+        {
+            position = mark.position;
+        }
+        let mut last = position;
         while position < stored_bytes
             && let Some(header) = header_at(self, position)?
         {
+            last = position;
             (position, next) = (position + header.size_bytes() as u64, header.next_offset());
         }
-        Ok((position, next) != (stored_bytes, Offset(entry.next_offset)))
+        if is_sealed {
+            return Ok((position, next) != (stored_bytes, end));
+        }
+        // The active segment grows by itself, so it takes evidence. A corrupt header is none. Nor are batches that end
+        // early, as after a truncation in a gap or in the batch with the log start.
+        Ok(match position.cmp(&stored_bytes) {
+            Ordering::Less => false,
+            Ordering::Equal => {
+                following.is_some_and(|it| next <= it.base_offset && it.next_offset() <= end)
+            }
+            Ordering::Greater => whole_at(self, last, self.file_bytes()?)?.is_some(),
+        })
     }
 }
 

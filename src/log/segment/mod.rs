@@ -446,11 +446,13 @@ impl Segment {
         // A loose index does not know the largest timestamp before the cut. Damage is no reason not to cut.
         if index.is_loose() && self.note_batches(&mut exact, 0, size_bytes).is_ok() {
             index = exact;
-            self.stored_marks.store(0, Ordering::Release);
         } else {
-            let resume_at = index.truncate(size_bytes);
+            let last = index.entry_below(size_bytes).map_or(0, |entry| entry.position);
+            let resume_at = index.truncate(self.checked_position(last) + 1);
             self.note_batches(&mut index, resume_at, size_bytes)?;
         }
+        // There may be as many marks as before, and the last one at another batch.
+        self.stored_marks.store(0, Ordering::Release);
         if size_bytes == 0 {
             self.first_timestamp.store(TimestampMs::NONE.0, Ordering::Release);
         }

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 
 use crate::error::ReadError;
-use crate::known::index::SegmentIndex;
+use crate::known::index::{IndexEntry, SegmentIndex};
 use crate::segment::{ReadMode, Segment};
 use ottla_record::{BatchHeader, BatchSpan, HEADER_BYTES};
 use ottla_types::Offset;
@@ -68,15 +68,44 @@ impl Segment {
     pub fn headers_from(&self, offset: Offset, mode: ReadMode) -> Headers<'_> {
         let (entry, is_loose) =
             self.with_index(|index| (index.entry_before(offset), index.is_loose()));
-        let (position, floor) =
-            entry.map_or((0, self.base_offset), |entry| (entry.position, entry.offset));
-        let mut headers =
-            Headers { mode, ..Headers::new(self, position, self.size_bytes()) }.not_before(floor);
-        if is_loose && entry.is_some() {
-            headers.check_loose_mark();
-        }
+        let mut headers = match is_loose && entry.is_some() {
+            true => self.headers_at(entry, mode).with_loose_mark_checked(),
+            false => self.headers_at_checked(entry, mode),
+        };
         headers.skip_to(offset);
         headers
+    }
+
+    /// Returns `position`, which the index has named, or an earlier one if that entry is stale.
+    pub(crate) fn checked_position(&self, position: u64) -> u64 {
+        match self.with_index(|index| (index.entry_below(position + 1), index.is_loose())) {
+            (_, true) => position,
+            (entry, false) => self.headers_at_checked(entry, ReadMode::Blocking).position,
+        }
+    }
+
+    fn headers_at(&self, entry: Option<IndexEntry>, mode: ReadMode) -> Headers<'_> {
+        let (position, floor) =
+            entry.map_or((0, self.base_offset), |entry| (entry.position, entry.offset));
+        Headers { mode, ..Headers::new(self, position, self.size_bytes()) }.not_before(floor)
+    }
+
+    /// Begins at an earlier entry if the batch of `entry` is not where that says. Up to release 0.3.0, a truncation could
+    /// leave the mark of a removed batch in the catalog.
+    fn headers_at_checked(&self, mut entry: Option<IndexEntry>, mode: ReadMode) -> Headers<'_> {
+        while let Some(IndexEntry { offset, position, .. }) = entry {
+            let mut headers = self.headers_at(entry, mode).not_before(self.base_offset);
+            match (position < headers.end).then(|| headers.parse()) {
+                // A lower offset stays an error: no checksum tells it from a corrupt one.
+                Some(Ok(it)) if it.header.base_offset <= offset => {
+                    return headers.not_before(offset);
+                }
+                None | Some(Ok(_) | Err(ReadError::Corrupt { .. })) => {}
+                Some(Err(error)) => return Headers { failed: Some(error), ..headers },
+            }
+            entry = self.with_index(|index| index.entry_below(position));
+        }
+        self.headers_at(None, mode)
     }
 
     /// Adds the batches in `from..to` to the index.
@@ -141,16 +170,17 @@ impl<'a> Headers<'a> {
 
     /// Checks a position and a floor that are a loose mark, and goes to the segment's start if they are
     /// wrong. Kafka's index has no checksum, and a search that began too late would miss records.
-    fn check_loose_mark(&mut self) {
+    fn with_loose_mark_checked(mut self) -> Self {
         let at_most = std::mem::replace(&mut self.floor, self.segment.base_offset());
         if self.position >= self.end {
-            return;
+            return self;
         }
         match self.parse() {
             Ok(located) if located.header.base_offset <= at_most => {}
             Err(ReadError::WouldBlock) => self.failed = Some(ReadError::WouldBlock),
             Ok(_) | Err(_) => self.position = 0,
         }
+        self
     }
 
     /// Skips the batches that end before `offset`.

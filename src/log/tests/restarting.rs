@@ -3,13 +3,15 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use super::tiering::reopen;
 use super::world::*;
+use crate::known::index::{IndexEntry, SegmentIndex};
 use crate::{
     AppendOrigin, LastRegistration, LogDirectory, LogEnvironment, MetaProperties, OpenError,
     PreviousRun,
 };
 use ottla_storage::{CatalogError, Disk, Operation};
-use ottla_types::{BrokerEpoch, IncarnationId, LeaderEpoch, Offset};
+use ottla_types::{BrokerEpoch, IncarnationId, LeaderEpoch, Offset, TimestampMs};
 
 #[test]
 fn checkpointed_state_survives_a_crash() {
@@ -470,10 +472,69 @@ fn recovery_reads_what_lies_beyond_the_recovery_point_and_nothing_else() {
             assert!(read.iter().all(|range| range.start >= durable_bytes), "{read:?}");
             assert_eq!(scanned, end_bytes - durable_bytes);
             let bytes: u64 = read.iter().map(|range| range.end - range.start).sum();
-            let headers = more as u64 * ottla_record::HEADER_BYTES as u64;
+            // The first header also shows that nobody has replaced the file.
+            let headers = (more + more.min(1)) as u64 * ottla_record::HEADER_BYTES as u64;
             // Each batch is read with its header before it, and once more to be rewritten.
             assert_eq!(bytes, 2 * scanned + headers);
         }
+    }
+}
+
+fn marks(log: &crate::Log) -> Vec<IndexEntry> {
+    log.active().with_index(|index| index.marks(u64::MAX))
+}
+
+fn grow_to(log: &crate::Log, size_bytes: u64) {
+    while log.size_bytes() < size_bytes {
+        log.append_as_leader(batch(15), EPOCH, AppendOrigin::Client).unwrap();
+    }
+}
+
+#[test]
+fn mark_that_a_truncation_has_moved_is_stored() {
+    let mut moved = 0;
+    // A restart shifts the later entries of the index. A truncation rebuilds them without the shift.
+    for restart_at in [20_000, 25_000, 30_000] {
+        let mut world = World::new();
+        let (mut directory, mut log) = one_log(&world);
+        for size_bytes in [restart_at, 1_100_000] {
+            grow_to(&log, size_bytes);
+            directory.close_blocking().unwrap();
+            world = world.kill();
+            (directory, log) = reopen(&world, false);
+        }
+        log.truncate_to_blocking(marks(&log)[0].offset).unwrap();
+        moved += marks(&log).len();
+        assert_eq!(marks(&reopen(&world.kill(), false).1), marks(&log), "{restart_at}");
+    }
+    assert!(moved > 0);
+}
+
+#[test]
+fn stale_mark_of_an_earlier_release_misleads_no_read_recovery_or_truncation() {
+    for shift in [0, 7, batch(15).len() as u64, 200_000] {
+        let world = World::new();
+        let (directory, log) = one_log(&world);
+        grow_to(&log, 1_100_000);
+        directory.checkpoint_blocking().unwrap();
+        let (mark, active) = (marks(&log)[0], log.active());
+        let (position, timestamp_before) = (mark.position + shift, TimestampMs(1));
+        let stale = vec![IndexEntry { position, timestamp_before, ..mark }];
+        active.replace_index(SegmentIndex::from_marks(stale, START, 0));
+        let first = |log: &crate::Log| {
+            let slice = log.read(mark.offset, log.log_end_offset(), 1, true).unwrap();
+            ottla_record::BatchHeader::parse(&slice.records).unwrap().base_offset
+        };
+        assert_eq!(first(&log), mark.offset, "{shift}");
+        assert_eq!(log.offset_for_timestamp(START).unwrap(), Some((START, Offset::ZERO, EPOCH)));
+
+        grow_to(&log, log.size_bytes() + 1);
+        directory.checkpoint_blocking().unwrap();
+        active.write(&[std::io::IoSlice::new(b"torn")]).unwrap();
+        let (_directory, found) = reopen(&world.kill(), false);
+        assert_eq!((found.log_end_offset(), first(&found)), (log.log_end_offset(), mark.offset));
+        found.truncate_to_blocking(log.log_end_offset().plus(-1)).unwrap();
+        assert_eq!(marks(&found)[0].position, mark.position, "{shift}");
     }
 }
 

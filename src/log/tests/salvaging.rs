@@ -272,6 +272,76 @@ fn rule_salvage_takes_a_segment_that_is_put_back_over_a_bridge_whose_incident_is
 }
 
 #[test]
+fn rule_salvage_takes_a_segment_that_is_put_back_over_the_active_one_of_a_follower() {
+    for seed in 0..6 {
+        let (world, whole) = written(seed);
+        let original = segment(&whole, 0);
+        let saved = world.disk.read(original.path()).unwrap();
+        remove(&world, &whole, &[0]);
+        let bridge = all_batches(&salvaged(&world, false)).remove(0);
+
+        let world = World::new();
+        let (directory, follower) = one_log(&world);
+        follower.append_as_follower(bridge.bytes, LeaderEpoch(9)).unwrap();
+        directory.close_blocking().unwrap();
+        let world = world.kill();
+        world.disk.write_atomic(original.path(), &saved).unwrap();
+        let (_directory, follower) = reopen(&world, false);
+        assert_eq!(follower.log_end_offset(), Offset::ZERO, "{seed}");
+        let kept = follower.salvageable.lock().first().map(|it| world.disk.read(&it.path).unwrap());
+        assert_eq!(kept, Some(saved), "{seed}");
+    }
+}
+
+#[test]
+fn segment_that_was_truncated_in_a_gap_and_has_grown_is_not_taken_for_one_that_was_put_back() {
+    let (world, epoch) = (World::new(), LeaderEpoch(1));
+    let (_directory, log) = one_log(&world);
+    let append = |base| log.append_as_follower(batch_at(Offset(base), epoch, 3), epoch).unwrap();
+    append(0);
+    append(10);
+    log.set_high_watermark(Offset(5));
+    log.advance_log_start_blocking(Offset(5)).unwrap();
+    log.truncate_to_blocking(Offset(7)).unwrap();
+    assert_eq!(log.log_end_offset(), Offset(5));
+    append(20);
+    let (_directory, log) = reopen(&world.kill(), false);
+    assert_eq!((log.log_end_offset(), log.remains()), (Offset(23), None));
+}
+
+#[test]
+fn interrupted_truncation_at_the_log_start_is_not_taken_for_a_segment_that_was_put_back() {
+    let world = World::new();
+    let (_directory, log) = one_log(&world);
+    for _ in 0..3 {
+        log.append_as_leader(batch(3), LeaderEpoch(1), AppendOrigin::Client).unwrap();
+    }
+    let path = log.active().path().to_owned();
+    let uncut = world.disk.read(&path).unwrap();
+    log.set_high_watermark(Offset(4));
+    log.advance_log_start_blocking(Offset(4)).unwrap();
+    log.truncate_to_blocking(Offset(4)).unwrap();
+    let world = world.crash(0);
+    world.disk.write_atomic(&path, &uncut).unwrap();
+    assert_eq!(reopen(&world, false).1.remains(), None);
+}
+
+#[test]
+fn corrupt_header_before_a_torn_tail_is_not_taken_for_a_segment_that_was_put_back() {
+    for at in 0..HEADER_BYTES {
+        let world = World::new();
+        let (directory, log) = one_log(&world);
+        log.append_as_leader(batch(3), LeaderEpoch(1), AppendOrigin::Client).unwrap();
+        directory.checkpoint_blocking().unwrap();
+        let (path, world) = (log.active().path().to_owned(), world.kill());
+        let mut bytes = [&world.disk.read(&path).unwrap()[..], b"torn"].concat();
+        bytes[at] ^= 2;
+        world.disk.write_atomic(&path, &bytes).unwrap();
+        assert_eq!(reopen(&world, false).1.log_end_offset(), Offset(3), "{at}");
+    }
+}
+
+#[test]
 fn rule_salvage_commits_no_aborted_transaction_if_half_of_a_bridged_gap_is_put_back() {
     for seed in 0..12 {
         let (world, whole) = written(seed);

@@ -102,7 +102,7 @@ impl Log {
     fn end_before_gap(&self, segment: &Segment, offset: Offset) -> Result<Offset, ReadError> {
         let from = segment.with_index(|index| index.position_for_offset(offset));
         let mut end = segment.base_offset();
-        for located in Headers::new(segment, from, segment.size_bytes()) {
+        for located in Headers::new(segment, segment.checked_position(from), segment.size_bytes()) {
             let header = located?.header;
             if header.base_offset > offset {
                 break;
