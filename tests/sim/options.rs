@@ -295,10 +295,11 @@ impl Options {
     /// Returns a run in which a share group works on the clients' topic. Leaders move in all of them.
     pub fn queues(seed: u64) -> Options {
         let (drawn, queue) = (Options::drawn(seed), QueuePlan::of(seed));
-        let scripted = drawn.scripted && !queue.deposes && !queue.has_crowd;
+        let scripted = queue.loses_state || (drawn.scripted && !queue.deposes && !queue.has_crowd);
         let generation = [Generation::Old, Generation::New][mix(seed ^ 0x9e4) as usize % 2];
+        let most_partitions = if queue.has_crowd || queue.loses_state { 1 } else { 3 };
         let plan = Plan {
-            partitions: drawn.plan.partitions.min(if queue.has_crowd { 1 } else { 3 }),
+            partitions: drawn.plan.partitions.min(most_partitions),
             producers: vec![Sending::Once, Sending::Idempotent],
             readers: 0,
             transactional: vec![generation],
@@ -306,7 +307,8 @@ impl Options {
             moves: true,
             reassigns: queue.deposes || queue.has_crowd || (!scripted && drawn.plan.reassigns),
             reassign_pause_ms: if queue.deposes { 300 } else { 1_000 },
-            leisure: 12,
+            // Workers that keep up wait in their fetches, and so get records while no acknowledgement is stored.
+            leisure: if queue.loses_state { 60 } else { 12 },
             extras: queue.extras,
             ..Plan::quiet()
         };
@@ -319,6 +321,7 @@ impl Options {
             fills: false,
             walled: false,
             copied: false,
+            hasty: drawn.hasty || scripted,
             old_build: None,
             queue: Some(queue),
             ..drawn
@@ -392,9 +395,18 @@ impl Options {
             working: Duration::from_secs(16),
             steady: false,
             hasty: drawn.hasty,
-            weights: Weights::of_old_records(),
+            weights: match mix(seed ^ 0x7077) % 4 {
+                0 => Weights::of_rot(),
+                _ => Weights::of_old_records(),
+            },
             ..Options::steady(seed)
         }
+    }
+
+    /// Returns the properties in which one node differs from the others.
+    pub fn properties_of(&self, id: i32) -> &'static str {
+        let is_late = mix(mix(self.seed ^ 0xc1ea) ^ u64::from(id.unsigned_abs())).is_multiple_of(3);
+        if self.plan.compacts && is_late { table::LATE_CLEANER } else { "" }
     }
 
     /// Returns the properties that all nodes have in addition.

@@ -155,7 +155,7 @@ impl Run<'_> {
             if options.slow_disks {
                 machine.keep_files_open();
             }
-            let more = options.properties();
+            let more = options.properties() + options.properties_of(machine.id);
             let properties = node::properties('n', machine.id, options.voters(), &more);
             configurations.push(properties.clone());
             let on = Arc::clone(machine);

@@ -51,7 +51,7 @@ fn mixture(seed: u64, random: &dyn Random) -> Options {
         let queue = QueuePlan::of(seed);
         // Another partition would change the application's tasks.
         let grows = queue.grows && streams.is_none();
-        QueuePlan { deposes: false, has_crowd: false, grows, ..queue }
+        QueuePlan { deposes: false, loses_state: false, has_crowd: false, grows, ..queue }
     });
     let tiering = tiering.map(|it| if queue.is_some() { it.with_a_queue() } else { it });
     let usual = Plan::of(seed);

@@ -130,7 +130,7 @@ impl Faults {
             lasting: late.into_iter().collect(),
             begun: 0,
             losses: Losses::new(options.flush),
-            stage: options.scripted.then(Stage::default),
+            stage: options.scripted.then(|| Stage::new(options)),
             rotten: None,
             weights: options.weights.clone(),
             snapshots_at: (options.scripted || options.weights.has(Family::OldDisks))

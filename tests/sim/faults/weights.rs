@@ -79,6 +79,11 @@ impl Weights {
         Weights(losses.map(|family| (family, 1)).into_iter().chain([(Family::Reset, 14)]).collect())
     }
 
+    /// Nothing may rot once a machine has lost files, so repairs need runs of their own.
+    pub fn of_rot() -> Weights {
+        Weights(vec![(Family::Rot, 8), (Family::KillWithin, 1), (Family::Reset, 3)])
+    }
+
     /// Leaves out most families or few. A run with few reaches states that the others would prevent.
     pub fn drawn(random: &dyn Random) -> Weights {
         let tenths = 1 + random.below(9);

@@ -74,6 +74,8 @@ pub struct QueuePlan {
     pub reset_by: ResetBy,
     /// True if nothing fails except that leaders hear late of their successors.
     pub deposes: bool,
+    /// True if leaders die with unwritten state, while delayed records compete with others for their keys.
+    pub loses_state: bool,
     /// True if the topic gets another partition after the faults.
     pub grows: bool,
     pub extras: Extras,
@@ -91,6 +93,8 @@ impl QueuePlan {
         let features = FEATURES[(seed % FEATURES.len() as u64) as usize];
         let has = |feature| features.contains(&feature);
         let has_crowd = has(Feature::Crowd);
+        let competes = has(Feature::Delays) && has(Feature::Order) && !has_crowd;
+        let loses_state = competes && matches!(seed % 4, 0 | 3);
         let settings = Settings {
             lock_duration: LOCK,
             // Records come one by one in their last delivery: that would take a crowd too long.
@@ -107,6 +111,7 @@ impl QueuePlan {
             updates_per_snapshot: pick(random, &[3, 40, 500]),
             reset_at: (seed % 3 == 2).then(|| Duration::from_millis(2_500 + random.below(2_500))),
             deposes: seed % 4 == 1,
+            loses_state,
             grows: seed % 4 >= 2,
             extras: Extras {
                 keys: if has(Feature::Order) { pick(random, &[15, 60]) } else { 0 },

@@ -25,6 +25,9 @@ pub const TABLE: &str = "balances";
 pub const PROPERTIES: &str = "log.cleaner.backoff.ms=150\nlog.cleaner.dedupe.buffer.size=2097152\n\
                               log.initial.task.delay.ms=0\n";
 
+/// Such a node still has values whose tombstones the others have removed.
+pub const LATE_CLEANER: &str = "log.cleaner.backoff.ms=5000\n";
+
 /// The last value of each key that is not deleted.
 pub type Table = BTreeMap<String, String>;
 

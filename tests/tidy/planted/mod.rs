@@ -47,6 +47,7 @@ const NEED_SCENARIOS: &[&str] = &[
     "counts-a-fetch-of-an-old-incarnation",
     "counts-a-fetch-of-an-old-reign",
     "counts-what-a-killed-process-left",
+    "cuts-beyond-the-common-history",
     "does-twice-what-is-sent-twice",
     "folds-what-was-decided-on-another-image",
     "keeps-the-old-epoch-in-its-marker",

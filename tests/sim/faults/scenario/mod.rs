@@ -19,6 +19,8 @@ use std::time::Duration;
 use ottla_types::{Offset, Random};
 
 use super::kind::Kind;
+use crate::options::Options;
+use crate::workload::TOPIC;
 use cast::Cast;
 use cue::{Cue, View};
 
@@ -50,6 +52,8 @@ struct Step {
 /// Plays the scenarios.
 #[derive(Default)]
 pub struct Stage {
+    /// True if all are about the writes of a queue's leader.
+    loses_share_state: bool,
     /// The steps that are still to come.
     steps: VecDeque<Step>,
     cast: Option<Cast>,
@@ -62,6 +66,11 @@ pub struct Stage {
 }
 
 impl Stage {
+    pub fn new(options: &Options) -> Stage {
+        let loses_share_state = options.queue.is_some_and(|queue| queue.loses_state);
+        Stage { loses_share_state, ..Stage::default() }
+    }
+
     /// Returns the acts that are due now, and a line for the timeline if a scenario begins.
     pub fn due(&mut self, world: &World<'_>, random: &dyn Random) -> (Vec<Act>, Option<String>) {
         let Some(cast) = &self.cast else { return (Vec::new(), self.begin(world, random)) };
@@ -106,8 +115,9 @@ impl Stage {
         if world.now < self.since {
             return None;
         }
-        let cast = Cast::find(world, random)?;
-        let (name, steps) = scripts::draw(&cast, random);
+        let fits = |cast: &Cast| !self.loses_share_state || cast.place.topic.as_str() == TOPIC;
+        let cast = Cast::find(world, random).filter(fits)?;
+        let (name, steps) = scripts::draw(&cast, self.loses_share_state, random);
         let word = format!("{name}: {cast:?}");
         (self.steps, self.since) = (steps, world.now);
         self.cast = Some(cast);

@@ -21,7 +21,11 @@ pub(super) type Script = Vec<(Cue, Vec<Act>)>;
 pub(super) type Write = fn(&Cast, &Draws<'_>) -> Script;
 
 /// Draws a scenario that this cast can play, and returns it with its name.
-pub fn draw(cast: &Cast, random: &dyn Random) -> (&'static str, VecDeque<Step>) {
+pub fn draw(
+    cast: &Cast,
+    loses_share_state: bool,
+    random: &dyn Random,
+) -> (&'static str, VecDeque<Step>) {
     let draws = Draws(random);
     let mut scripts: Vec<(&str, Write)> = vec![
         ("a tail is cut", tail),
@@ -43,6 +47,9 @@ pub fn draw(cast: &Cast, random: &dyn Random) -> (&'static str, VecDeque<Step>) 
     }
     if cast.other_voters.is_some() {
         scripts.extend(quorum::SCRIPTS);
+    }
+    if loses_share_state {
+        scripts = vec![("a leader dies with share state to write", unwritten_state)];
     }
     let (name, write) = scripts[draws.below(scripts.len() as u64)];
     let steps = write(cast, &draws).into_iter().map(|(cue, acts)| Step { cue, acts });
@@ -272,5 +279,18 @@ fn unheard_answer(cast: &Cast, draws: &Draws<'_>) -> Script {
         (Cue::Proposes, vec![Begin(deaf), Begin(without_records(&[(leader, follower)]))]),
         (Cue::After(1_000), vec![]),
         (draws.pause(700, 900), vec![]),
+    ]
+}
+
+/// A leader delivers records while its requests do not reach the share coordinators, and its successor starts from the older
+/// state.
+fn unwritten_state(cast: &Cast, draws: &Draws<'_>) -> Script {
+    let [leader, second, third] = cast.replicas;
+    let held = [second, third].map(|to| late(leader, to, Load::Requests(BROKER), Which::All));
+    vec![
+        (Cue::After(0), held.map(Begin).into()),
+        (draws.pause(200, 700), vec![Begin(Kind::Killed(leader))]),
+        (Cue::Leads(second), vec![]),
+        (draws.pause(100, 300), vec![]),
     ]
 }
