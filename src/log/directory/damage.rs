@@ -46,6 +46,11 @@ impl DamageNotes {
         matches!(self.previous_run, PreviousRun::ProcessDied { .. })
     }
 
+    /// True if the previous run has closed the directory, and so has left no incomplete batch.
+    pub(crate) fn was_closed(&self) -> bool {
+        matches!(self.previous_run, PreviousRun::Clean { .. })
+    }
+
     /// Returns how the previous run ended, or that it counts as unclean if damage was found.
     pub(crate) fn previous_run(&self) -> PreviousRun {
         if *self.is_noted.lock() { self.previous_run.damaged() } else { self.previous_run }

@@ -24,6 +24,7 @@ use crate::known::salvageable::SalvageableFile;
 use crate::known::transactions::{AbortedTransaction, Transactions};
 use crate::partition_log::{Log, LogParts, OutdatedFile, Starts};
 use crate::replace::swap::finish_swaps;
+use crate::salvage::files::Growth;
 use crate::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX, Segment, base_offset_of};
 use crate::shared::{DirectoryShared, warn_of_damaged};
 use crate::stored::format::SegmentEntry;
@@ -95,6 +96,8 @@ struct Recovery<'a> {
     awaits_salvage: bool,
     /// True if records of a gap may be back. The catalog knows nothing of their transactions.
     has_lost_bridge: bool,
+    /// True if a crash is not known to explain a bad tail.
+    may_be_put_back: bool,
     salvageable: BTreeSet<SalvageableFile>,
 }
 
@@ -149,6 +152,7 @@ impl<'a> Recovery<'a> {
             is_torn: false,
             awaits_salvage: false,
             has_lost_bridge: false,
+            may_be_put_back: damage.was_closed(),
             salvageable: BTreeSet::new(),
             stored,
         }
@@ -214,7 +218,9 @@ impl<'a> Recovery<'a> {
             let segment = Segment::open(&self.shared.disk, &self.path, *base)?;
             let mark = self.stored.marks.get(base).and_then(|marks| marks.last());
             let is_sealed = self.stored.segments.keys().next_back() != Some(base);
-            if segment.has_replaced(entry, mark, is_sealed)? {
+            let growth = segment.growth(entry, mark, is_sealed)?;
+            self.may_be_put_back |= growth == Growth::Unknown;
+            if growth == Growth::Replaced {
                 self.salvageable.extend(match self.may_salvage {
                     true => self.shared.set_aside_salvageable(&segment, None)?,
                     false => self.shared.set_aside_file(segment.path()).map(|_| None)?,
@@ -466,6 +472,8 @@ impl<'a> Recovery<'a> {
                 if self.salvages() && !self.is_torn {
                     let rest = self.shared.keep_unpublished(&segment, self.tail.last_epoch)?;
                     self.salvageable.extend(rest);
+                } else if self.may_be_put_back {
+                    self.shared.keep_up_to(&segment, file_bytes)?;
                 }
             }
             segment.cut_file()?;

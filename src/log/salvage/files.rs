@@ -1,7 +1,6 @@
 //! Sets salvageable segments aside. Their names say all that is needed to take them back, so that neither a crash nor a
 //! lost catalog forgets one.
 
-use std::cmp::Ordering;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
@@ -73,9 +72,14 @@ impl DirectoryShared {
             it.position > position && it.header.base_offset > offset && !is_stale
         })?;
         let end = later.as_ref().map_or(segment.file_bytes(), |(position, _)| Ok(*position))?;
-        let name = file_name(offset) + &damaged_ending(self.clock.wall());
-        self.copy_durably(segment, position..end, &segment.path().with_file_name(name))?;
+        self.keep_up_to(segment, end)?;
         Ok(later.map(|(_, file)| file))
+    }
+
+    /// Copies the bytes from the published ones up to `end`.
+    pub(crate) fn keep_up_to(&self, segment: &Segment, end: u64) -> Result<(), StorageError> {
+        let name = file_name(segment.next_offset()) + &damaged_ending(self.clock.wall());
+        self.copy_durably(segment, segment.size_bytes()..end, &segment.path().with_file_name(name))
     }
 
     /// Copies the file from the first unpublished batch on that is whole and `is_wanted`. Returns its position, and the copy.
@@ -140,20 +144,29 @@ impl Log {
     }
 }
 
+/// Why a segment's file is longer than the catalog says.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Growth {
+    Appended,
+    /// It does not have the batches that the catalog describes.
+    Replaced,
+    /// A corrupt header hides which of the two it is.
+    Unknown,
+}
+
 impl Segment {
-    /// True if the file, which is longer than `entry` says, does not have the batches that it describes. Their last `mark`
-    /// bounds what is read.
-    pub(crate) fn has_replaced(
+    /// Compares the file with `entry`, which has a smaller size. The last `mark` bounds what is read.
+    pub(crate) fn growth(
         &self,
         entry: &SegmentEntry,
         mark: Option<&IndexEntry>,
         is_sealed: bool,
-    ) -> Result<bool, StorageError> {
+    ) -> Result<Growth, StorageError> {
         let (stored_bytes, end) =
             (u64::try_from(entry.size_bytes).unwrap_or(0), Offset(entry.next_offset));
         let following = header_at(self, stored_bytes)?;
         if stored_bytes == 0 || following.as_ref().is_some_and(|it| it.base_offset == end) {
-            return Ok(false);
+            return Ok(Growth::Appended);
         }
         let (mut position, mut next) = (0, self.base_offset());
         // A mark may be loose or stale, so one that does not fit proves nothing.
@@ -169,17 +182,27 @@ impl Segment {
             last = position;
             (position, next) = (position + header.size_bytes() as u64, header.next_offset());
         }
+        if (position, next) == (stored_bytes, end) {
+            return Ok(Growth::Appended);
+        }
         if is_sealed {
-            return Ok((position, next) != (stored_bytes, end));
+            return Ok(Growth::Replaced);
         }
         // The active segment grows by itself, so it takes evidence. A corrupt header is none. Nor are batches that end
         // early, as after a truncation in a gap or in the batch with the log start.
-        Ok(match position.cmp(&stored_bytes) {
-            Ordering::Less => false,
-            Ordering::Equal => {
-                following.is_some_and(|it| next <= it.base_offset && it.next_offset() <= end)
-            }
-            Ordering::Greater => whole_at(self, last, self.file_bytes()?)?.is_some(),
+        if let Some(following) = following.filter(|_| position == stored_bytes) {
+            let is_before_end = next <= following.base_offset && following.next_offset() <= end;
+            return Ok(if is_before_end { Growth::Replaced } else { Growth::Appended });
+        }
+        let is_misplaced =
+            |it: &Located| it.position >= stored_bytes && it.header.next_offset() <= end;
+        let is_replaced = (position > stored_bytes
+            && whole_at(self, last, self.file_bytes()?)?.is_some())
+            || whole_batches(self, is_misplaced)?.is_some();
+        Ok(match is_replaced {
+            true => Growth::Replaced,
+            false if position == stored_bytes => Growth::Appended,
+            false => Growth::Unknown,
         })
     }
 }

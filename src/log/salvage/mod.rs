@@ -5,7 +5,7 @@
 //! - `files`: sets segments aside, and splits them at corrupt batches
 //! - `gap`: bridges the offsets that are lost
 
-mod files;
+pub(crate) mod files;
 mod gap;
 
 use std::sync::Arc;

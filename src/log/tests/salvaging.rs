@@ -294,6 +294,37 @@ fn rule_salvage_takes_a_segment_that_is_put_back_over_the_active_one_of_a_follow
 }
 
 #[test]
+fn rule_salvage_keeps_a_segment_with_a_corrupt_header_that_is_put_back_over_the_active_one() {
+    let epoch = LeaderEpoch(1);
+    let cases = [(1, false), (3, false), (3, true)];
+    for (at, (batch_count, is_empty)) in (0..HEADER_BYTES).flat_map(|at| cases.map(|it| (at, it))) {
+        let world = World::new();
+        let (directory, log) = one_log(&world);
+        directory.set_broker_epoch(BrokerEpoch(8)).unwrap();
+        if is_empty {
+            directory.close_blocking().unwrap();
+        } else {
+            log.append_as_follower(batch_at(Offset(29), epoch, 1), epoch).unwrap();
+            directory.checkpoint_blocking().unwrap();
+        }
+        let (path, stored_bytes) = (log.active().path().to_owned(), log.active().size_bytes());
+        let world = world.crash(0);
+        let mut saved: Vec<u8> =
+            (0..batch_count).flat_map(|it| batch_at(Offset(it * 10), epoch, 10)).collect();
+        saved[at] ^= 2;
+        world.disk.write_atomic(&path, &saved).unwrap();
+
+        let (_directory, log) = reopen(&world, false);
+        let files = world.disk.list(log.path()).unwrap();
+        let mut kept = files.iter().map(|it| world.disk.read(&log.path().join(&it.name)).unwrap());
+        let behind =
+            &saved[usize::try_from(stored_bytes.max(log.active().size_bytes())).unwrap()..];
+        assert!(kept.any(|it| it.ends_with(behind)), "{at}, {batch_count}");
+        assert!(batch_count == 1 || is_empty || log.has_salvageable(), "{at}");
+    }
+}
+
+#[test]
 fn segment_that_was_truncated_in_a_gap_and_has_grown_is_not_taken_for_one_that_was_put_back() {
     let (world, epoch) = (World::new(), LeaderEpoch(1));
     let (_directory, log) = one_log(&world);
