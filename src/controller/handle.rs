@@ -32,6 +32,7 @@ use crate::seeds::Seeds;
 use crate::suspects::Suspects;
 use crate::takeover::KafkaSource;
 use crate::tally::Tally;
+use crate::unconfirmed::Unconfirmed;
 use crate::vouching::Vouching;
 use ottla_log::LogDirectory;
 use ottla_metadata::{Image, MetadataSource};
@@ -94,6 +95,7 @@ pub struct Controller {
     pub(super) raft_network: PeerNetwork,
     pub(super) lease: Arc<Lease>,
     pub(super) history: Arc<History>,
+    pub(super) unconfirmed: Arc<Unconfirmed>,
     /// This node's requests to its witnesses (`pulse`), and its answers as a witness (`vouching`).
     pub(super) pulse: Pulse,
     pub(super) vouching: Mutex<Vouching>,
@@ -476,6 +478,7 @@ fn is_not_controller(response: &PeerResponse) -> bool {
             | PeerResponse::DescribeQuorum(Err(ErrorCode::NotController))
             | PeerResponse::AgreedTime(Err(ErrorCode::NotController))
             | PeerResponse::Registration(Err(ErrorCode::NotController))
+            | PeerResponse::LeaderEpochsConfirmed(Err(ErrorCode::NotController))
             | PeerResponse::ChangeQuorum(Err(ControllerRefusal {
                 code: ErrorCode::NotController,
                 ..

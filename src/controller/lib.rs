@@ -8,6 +8,7 @@
 //! - [`liveness`]: the brokers' sessions
 //! - [`lifecycle`]: the broker as the controller's client; `heartbeat`: what it does after each
 //!   heartbeat, as a pure function
+//! - `confirmations`: whether a leader epoch still lasts, by the active controller; `unconfirmed`: those that wait for it
 //! - [`pulse`]: this node's requests to its witnesses (`witnesses`); [`vouching`]: its answers as a
 //!   witness of others
 //! - `suspicion`, `suspects`: the detection of dead or lost brokers and leaders of the quorum
@@ -124,6 +125,7 @@ mod clock_jumps;
 pub mod clocks;
 #[cfg(test)]
 mod cluster_tests;
+mod confirmations;
 pub mod contact;
 pub mod decision;
 pub mod formation;
@@ -160,6 +162,7 @@ pub mod test_network;
 mod test_support;
 #[cfg(test)]
 mod trouble_tests;
+mod unconfirmed;
 pub mod unsafe_recovery;
 pub mod voter_notices;
 pub mod vouching;

@@ -251,6 +251,9 @@ impl Controller {
             PeerRequest::DescribeRegistration(node_id) => {
                 PeerResponse::Registration(self.registration(node_id).await)
             }
+            PeerRequest::ConfirmLeaderEpochs(requested) => PeerResponse::LeaderEpochsConfirmed(
+                self.confirm_as_controller(&requested).await.ok_or(ErrorCode::NotController),
+            ),
             PeerRequest::DescribeQuorum => PeerResponse::DescribeQuorum(
                 self.is_active().then(|| self.quorum()).ok_or(ErrorCode::NotController),
             ),

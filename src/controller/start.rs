@@ -275,6 +275,7 @@ impl Controller {
             raft_network: network,
             lease,
             history,
+            unconfirmed: Arc::default(),
             own_address: address(&itself),
             itself,
             seeds: Arc::new(seeds),
@@ -354,6 +355,8 @@ impl Controller {
         self.supervise("cluster id", Controller::watch_cluster_id(Arc::downgrade(self)));
         self.supervise("sessions", Controller::watch_sessions(Arc::downgrade(self), tick));
         self.supervise("pulse", Controller::beat(Arc::downgrade(self)));
+        let (this, unconfirmed) = (Arc::downgrade(self), Arc::clone(&self.unconfirmed));
+        self.supervise("confirmations", Controller::request_confirmations(this, unconfirmed));
         self.supervise("clocks", Controller::watch_clocks(Arc::downgrade(self)));
     }
 

@@ -13,7 +13,7 @@ use crate::peer::message::{Origin, PeerRequest, PeerResponse, Submission};
 use crate::test_support::{Cluster, create_topic};
 use ottla_metadata::Image;
 use ottla_types::testing::{Polling, eventually, until};
-use ottla_types::{DirectoryId, NodeId};
+use ottla_types::{DirectoryId, NodeId, PartitionId, TopicIdPartition};
 
 fn is_fenced(id: i32) -> impl Fn(&Image) -> bool {
     move |image| image.broker(NodeId(id)).is_some_and(|broker| broker.fenced)
@@ -62,6 +62,46 @@ async fn command_sent_twice_is_applied_once_even_after_a_leader_change() {
     };
     assert_eq!(results[0].result.as_ref().ok().map(|topic| topic.topic_id), kept);
     cluster.all_images("the topic as it was", |image| id(image) == kept).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rule_confirmation_comes_from_the_active_controller_and_not_from_own_metadata() {
+    let mut cluster = Cluster::new(3);
+    let active = cluster.start_all().await;
+    let asker = cluster.follower().await;
+    let broker = cluster.broker(active);
+    broker.logs_loaded();
+    let is_active = |image: &Image| image.broker(NodeId(active)).is_some_and(|it| it.is_active());
+    cluster.all_images("a broker in service", is_active).await;
+    for name in ["kept", "deleted"] {
+        cluster.submit(active, create_topic(name)).await;
+    }
+    cluster.all_images("the topics", |image| image.topic("deleted").is_some()).await;
+    let controller = cluster.controller(asker);
+    let confirm = |name, epochs_ago| {
+        let (image, partition) = (controller.metadata().image(), PartitionId(0));
+        let topic = image.topic(name).unwrap();
+        let mut epoch = topic.partition(partition).unwrap().leader_epoch;
+        epoch.0 -= epochs_ago;
+        controller.confirm_leader_epoch(TopicIdPartition { topic_id: topic.id, partition }, epoch)
+    };
+    let requests =
+        || [("kept", 0), ("kept", 1), ("deleted", 0)].map(|(name, ago)| confirm(name, ago));
+    let all = async |expected: [bool; 3]| {
+        (futures::future::join_all(requests()).await == expected).then_some(())
+    };
+    until("the present epochs to be confirmed", async || all([true, false, true]).await).await;
+
+    cluster.switch.wall(asker);
+    let topics = vec![TopicRef::Name("deleted".to_owned())];
+    cluster.submit(active, Command::DeleteTopics { topics }).await;
+    assert!(!confirm("deleted", 0).await);
+
+    for other in (1..=3).filter(|id| *id != asker) {
+        cluster.kill(other).await;
+    }
+    assert!(!confirm("kept", 0).await, "no controller answers");
     cluster.stop().await;
 }
 

@@ -10,7 +10,8 @@ use super::throttle::Side;
 use ottla_metadata::{BrokerRegistration, Image, Topic};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{
-    DirectoryId, ErrorCode, LeaderEpoch, PartitionEpoch, PartitionId, TopicId, TopicName,
+    DirectoryId, ErrorCode, LeaderEpoch, PartitionEpoch, PartitionId, TopicId, TopicIdPartition,
+    TopicName,
 };
 
 /// A change of a partition's ISR, sent to the controller by the leader (KIP-497).
@@ -80,6 +81,15 @@ pub trait ReplicaHost: Send + Sync + 'static {
     /// is certain that no other node answers in its place.
     fn may_answer(&self) -> bool {
         self.is_live()
+    }
+
+    /// True if the controller confirms that the partition had that leader epoch at some time after this call.
+    fn confirm_leader_epoch(
+        &self,
+        _: TopicIdPartition,
+        _: LeaderEpoch,
+    ) -> BoxFuture<'static, bool> {
+        Box::pin(std::future::ready(true))
     }
 
     /// True if this process has started without metadata. Its logs may then be of metadata that was given up.

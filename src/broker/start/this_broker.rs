@@ -17,7 +17,7 @@ use ottla_metadata::{BrokerRegistration, Image, LeaderRecoveryState, Topic, topi
 use ottla_replication::leader::IsrConfirmed;
 use ottla_replication::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, Side};
 use ottla_topic_config::TopicConfig;
-use ottla_types::{Clock, ErrorCode, NodeId};
+use ottla_types::{Clock, ErrorCode, LeaderEpoch, NodeId, TopicIdPartition};
 
 /// The time limit of one proposal of an ISR, before it is repeated.
 const ALTER_ISR_PATIENCE: Duration = Duration::from_secs(5);
@@ -63,6 +63,14 @@ impl ReplicaHost for ThisBroker {
 
     fn is_live(&self) -> bool {
         self.lifecycle.is_live()
+    }
+
+    fn confirm_leader_epoch(
+        &self,
+        partition: TopicIdPartition,
+        leader_epoch: LeaderEpoch,
+    ) -> BoxFuture<'static, bool> {
+        self.controller.confirm_leader_epoch(partition, leader_epoch).boxed()
     }
 
     fn began_without_metadata(&self) -> bool {

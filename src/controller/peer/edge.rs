@@ -5,7 +5,8 @@ use std::io;
 
 use crate::machine::Command;
 use crate::peer::build::{
-    AGREED_TIME, COMPARED_LOGS, FIRST, MIRRORS, OLD_COPIES, PARTIAL_LOGS, TAKEOVER,
+    AGREED_TIME, COMPARED_LOGS, CONFIRMED_EPOCHS, FIRST, MIRRORS, OLD_COPIES, PARTIAL_LOGS,
+    TAKEOVER,
 };
 use crate::peer::frame::{self, frame};
 use crate::peer::message::{PeerRequest, PeerResponse, Submission};
@@ -34,6 +35,7 @@ pub fn since(request: &PeerRequest) -> u16 {
         PeerRequest::AgreeOnTime { .. } => AGREED_TIME,
         PeerRequest::DescribeLog => COMPARED_LOGS,
         PeerRequest::DescribeRegistration(_) => OLD_COPIES,
+        PeerRequest::ConfirmLeaderEpochs(_) => CONFIRMED_EPOCHS,
     }
 }
 

@@ -22,7 +22,8 @@ use crate::raft::types::{LogMarks, MemberNode, TypeConfig};
 use ottla_log::LastRegistration;
 use ottla_types::text::client_name;
 use ottla_types::{
-    BrokerEpoch, DirectoryId, ErrorCode, IncarnationId, NodeId, Offset, TimestampMs,
+    BrokerEpoch, DirectoryId, ErrorCode, IncarnationId, LeaderEpoch, NodeId, Offset, TimestampMs,
+    TopicIdPartition,
 };
 
 /// A request to another node.
@@ -74,12 +75,14 @@ pub enum PeerRequest {
         from: u64,
     },
     /// A node tells the active controller its time, and asks for the cluster's. Since version 8,
-    /// like the next two.
+    /// like the next three.
     AgreeOnTime { node_id: NodeId, wall: TimestampMs },
     /// An only voter asks where a member's log ends, before it sends it anything.
     DescribeLog,
     /// A broker asks the active controller for its last registration, before it registers.
     DescribeRegistration(NodeId),
+    /// A broker asks the active controller whether partitions still have these leader epochs.
+    ConfirmLeaderEpochs(Vec<(TopicIdPartition, LeaderEpoch)>),
 }
 
 /// The answer to the [`PeerRequest`] of the same name.
@@ -116,6 +119,8 @@ pub enum PeerResponse {
     Log(LogMarks),
     /// None if the broker is not registered.
     Registration(Result<Option<LastRegistration>, ErrorCode>),
+    /// In the order of the request.
+    LeaderEpochsConfirmed(Result<Vec<bool>, ErrorCode>),
 }
 
 /// What a node has of Kafka's metadata.

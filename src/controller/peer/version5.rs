@@ -72,7 +72,8 @@ impl From<PeerResponse> for Response {
             | PeerResponse::KafkaMetadata(_)
             | PeerResponse::AgreedTime(_)
             | PeerResponse::Log(_)
-            | PeerResponse::Registration(_) => Response::Pong,
+            | PeerResponse::Registration(_)
+            | PeerResponse::LeaderEpochsConfirmed(_) => Response::Pong,
         }
     }
 }

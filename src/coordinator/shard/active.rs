@@ -22,6 +22,14 @@ struct HeldResponse<M: ShardMachine> {
     deadline: Monotonic,
 }
 
+/// A request after its decision.
+pub(super) struct Decided<M: ShardMachine> {
+    pub id: RequestId,
+    pub receiver: Receiver<M>,
+    /// True if the response must not be stale, and no commit will show that.
+    pub needs_confirmation: bool,
+}
+
 /// A machine that has caught up with its log.
 pub(super) struct Active<M: ShardMachine> {
     machine: M,
@@ -75,13 +83,18 @@ impl<M: ShardMachine> Active<M> {
         &mut self,
         now: Now,
         make: impl FnOnce(RequestId) -> M::Command,
-    ) -> Result<(RequestId, Receiver<M>), ErrorCode> {
+    ) -> Result<Decided<M>, ErrorCode> {
         self.last_request += 1;
         let id = RequestId(self.last_request);
         let (sender, receiver) = oneshot::channel();
         self.waiting.insert(id, sender);
+        let (end, earlier) = (self.end, self.held.len());
         match self.decide(now, make(id)) {
-            Ok(()) => Ok((id, receiver)),
+            Ok(()) => {
+                let read = self.held.range(earlier..).find(|held| held.id == id && held.end == end);
+                let needs_confirmation = read.is_some_and(|it| !M::may_be_stale(&it.response));
+                Ok(Decided { id, receiver, needs_confirmation })
+            }
             Err(error) => {
                 self.waiting.remove(&id);
                 Err(error)

@@ -19,6 +19,8 @@
 //! watermark has passed everything that it was based on. Uncommitted state ends with the leader epoch:
 //! the next leader, even if it is this broker again, replays the remaining log.
 //!
+//! A request that writes nothing has no commit to show that this broker still leads. So the controller confirms that.
+//!
 //! Lock order: the shard's state first, then the locks of `replication::Partition`. No lock is held
 //! across an await.
 
@@ -36,6 +38,8 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::{BoxFuture, Shared};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
@@ -49,7 +53,7 @@ use ottla_types::{
     Clock, ErrorCode, LeaderEpoch, Monotonic, Offset, ProducerIdAndEpoch, TimestampMs,
 };
 
-use active::Active;
+use active::{Active, Decided};
 pub use replay::replay_stopped;
 
 /// A request that waits for a response. A shard never reuses a number. Other shards, and the same
@@ -71,6 +75,11 @@ pub trait ShardMachine:
     /// False if the topic only has the name of the machine's own. It gets no shards then.
     fn is_own_topic(_: &Topic) -> bool {
         true
+    }
+
+    /// True if that response does no harm when a deposed coordinator sends it (rule `confirmation`).
+    fn may_be_stale(_: &Self::Response) -> bool {
+        false
     }
 
     /// Encodes a record as key and value. A tombstone has no value.
@@ -239,10 +248,12 @@ impl<M: ShardMachine> Shard<M> {
         image: &Arc<Image>,
         make: impl FnOnce(RequestId) -> M::Command,
     ) -> Submission<M> {
-        let entered = self.enter(image, make).map(|(id, receiver)| Entered {
+        let confirm = || self.partition.confirm_leader_epoch(self.leader_epoch).shared();
+        let entered = self.enter(image, make).map(|decided| Entered {
             shard: Arc::clone(self),
-            id,
-            receiver,
+            id: decided.id,
+            receiver: decided.receiver,
+            confirmation: decided.needs_confirmation.then(confirm),
             responded: false,
         });
         Submission { entered }
@@ -252,7 +263,7 @@ impl<M: ShardMachine> Shard<M> {
         &self,
         image: &Arc<Image>,
         make: impl FnOnce(RequestId) -> M::Command,
-    ) -> Result<(RequestId, Receiver<M>), ErrorCode> {
+    ) -> Result<Decided<M>, ErrorCode> {
         self.partition.check_live().map_err(refusal::of)?;
         let (entered, over, look_again) = self.with_active(|active| {
             let now = self.seams.now();
@@ -350,6 +361,8 @@ struct Entered<M: ShardMachine> {
     shard: Arc<Shard<M>>,
     id: RequestId,
     receiver: Receiver<M>,
+    /// None if it has come, or is not needed. `Shared` only makes it `Sync`.
+    confirmation: Option<Shared<BoxFuture<'static, bool>>>,
     responded: bool,
 }
 
@@ -367,6 +380,12 @@ impl<M: ShardMachine> Future for Submission<M> {
         match &mut self.entered {
             Err(error) => Poll::Ready(Err(*error)),
             Ok(entered) => {
+                if let Some(confirmation) = &mut entered.confirmation {
+                    if !ready!(confirmation.poll_unpin(context)) {
+                        return Poll::Ready(Err(ErrorCode::NotCoordinator));
+                    }
+                    entered.confirmation = None;
+                }
                 let response = ready!(Pin::new(&mut entered.receiver).poll(context));
                 entered.responded = true;
                 // The sender is gone if the shard has ended.

@@ -14,7 +14,7 @@ use crate::transaction::{admin, begin, encoding, end, expiry, partitions};
 use ottla_metadata::Image;
 use ottla_protocol::DecodeError;
 use ottla_types::machine::{Decision, Machine, Now};
-use ottla_types::{Monotonic, TimestampMs};
+use ottla_types::{ErrorCode, Monotonic, TimestampMs};
 
 impl TransactionMachine {
     fn loaded(&self, draft: &mut Draft<'_>) {
@@ -58,7 +58,7 @@ impl Machine for TransactionMachine {
             Command::End(request) => end::end(&mut draft, request),
             Command::MarkersWritten { request_id, id, producer, partitions } => {
                 end::markers_written(&mut draft, &id, producer, &partitions);
-                draft.reply(request_id, TransactionResponse::Done);
+                draft.reply(request_id, TransactionResponse::MarkersNoted);
             }
             Command::List(request_id, filter) => admin::list(&mut draft, request_id, &filter),
             Command::Describe(request_id, ids) => admin::describe(&mut draft, request_id, &ids),
@@ -92,6 +92,18 @@ impl Machine for TransactionMachine {
 
 impl ShardMachine for TransactionMachine {
     type Response = TransactionResponse;
+
+    fn may_be_stale(response: &TransactionResponse) -> bool {
+        matches!(
+            response,
+            TransactionResponse::Listed(_)
+                | TransactionResponse::Described(_)
+                | TransactionResponse::MarkersNoted
+                // These two only make the caller ask again.
+                | TransactionResponse::NeedsProducerId
+                | TransactionResponse::Refused(ErrorCode::ConcurrentTransactions)
+        )
+    }
 
     fn encode(record: &TransactionRecord) -> (Bytes, Option<Bytes>) {
         encoding::encode(record)

@@ -53,7 +53,7 @@ impl Decider {
     /// # Errors
     /// This broker does not lead the topic, or the change cannot be committed now.
     pub async fn decide(&self, change: Change) -> Result<Outcome, ErrorCode> {
-        let _turn = self.turn.lock().await;
+        let turn = self.turn.lock().await;
         loop {
             let partition = self.partition()?;
             let leader_epoch =
@@ -75,10 +75,15 @@ impl Decider {
             let decided = match decided {
                 Ok(decided) if !decided.records.is_empty() => decided,
                 decided => {
-                    // This may be a retry, and with `flush.messages=1` the view has records before their sync.
+                    // This may be a retry, and an earlier leader may have committed the records before their sync.
                     let movements = partition.movements();
                     let synced = timeout(PATIENCE, movements.until_committed(leader_epoch, end));
                     synced.await.unwrap_or(Err(ErrorCode::RequestTimedOut))?;
+                    drop(turn);
+                    // No commit shows that this broker still leads (rule `confirmation`).
+                    if !partition.confirm_leader_epoch(leader_epoch).await {
+                        return Err(ErrorCode::NotLeaderOrFollower);
+                    }
                     return Ok((decided.map(|decided| decided.response), end));
                 }
             };

@@ -3,9 +3,11 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
+
 use super::Partition;
 use crate::waiters::{Interest, Waiter, WaiterKey};
-use ottla_types::{ErrorCode, LeaderEpoch, Offset};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
 
 impl Partition {
     /// The leader epoch in which this node leads the partition, even if its session with the
@@ -13,6 +15,12 @@ impl Partition {
     pub fn leadership_epoch(&self) -> Option<LeaderEpoch> {
         let standing = self.role.read();
         standing.leading().ok().map(|_| standing.leader_epoch)
+    }
+
+    /// True if `leader_epoch` is known to have outlasted this call (rule `confirmation`).
+    pub fn confirm_leader_epoch(&self, leader_epoch: LeaderEpoch) -> BoxFuture<'static, bool> {
+        let (topic_id, partition) = (self.topic_id, self.topic_partition.partition);
+        self.node.host.confirm_leader_epoch(TopicIdPartition { topic_id, partition }, leader_epoch)
     }
 
     /// The offset up to which appends of the epoch `leader_epoch` may be acknowledged: the high
@@ -62,7 +70,7 @@ impl Movements {
         end: Offset,
     ) -> Result<(), ErrorCode> {
         loop {
-            // A sync is no movement, so it comes before the look.
+            // A sync below an inherited high watermark is no movement, so it comes before the look.
             if self.partition.flushes_before_ack() {
                 // If it fails, the partition goes offline, which ends the leadership.
                 self.partition.sync().await.unwrap_or_default();

@@ -150,6 +150,15 @@ pub const BUGS: &[Bug] = &[
         )],
     },
     Bug {
+        name: "deposed-coordinator-is-confirmed",
+        breaks: "a coordinator that has not heard of its successor returns old offsets (rule `confirmation`)",
+        edits: &[(
+            "src/controller/confirmations.rs",
+            "                if is_confirmed {",
+            "                if PLANTED || is_confirmed {",
+        )],
+    },
+    Bug {
         name: "answers-before-the-commit",
         breaks: "the controller answers what it has decided before a majority has it",
         edits: &[(

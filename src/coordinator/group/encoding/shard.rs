@@ -17,6 +17,31 @@ use ottla_types::{Monotonic, ProducerIdAndEpoch, TimestampMs};
 impl ShardMachine for GroupMachine {
     type Response = GroupResponse;
 
+    fn may_be_stale(response: &GroupResponse) -> bool {
+        match response {
+            GroupResponse::OffsetsFetched(_)
+            | GroupResponse::OffsetsCommitted(_)
+            | GroupResponse::OffsetsDeleted(_)
+            | GroupResponse::TransactionEnded
+            | GroupResponse::Deleted(_)
+            | GroupResponse::ShareOffsetsAltered(_)
+            | GroupResponse::ShareOffsetsDeleted(_) => false,
+            // A member with a stale assignment is fenced when it commits.
+            GroupResponse::Join(_)
+            | GroupResponse::Sync(_)
+            | GroupResponse::Heartbeat(_)
+            | GroupResponse::Leave(_)
+            | GroupResponse::ConsumerHeartbeat(_)
+            | GroupResponse::ShareHeartbeat(_)
+            | GroupResponse::StreamsHeartbeat(_)
+            | GroupResponse::DescriptionUpdated(_)
+            | GroupResponse::Listed(_)
+            | GroupResponse::Described(_)
+            | GroupResponse::Refused(_)
+            | GroupResponse::JobNoted => true,
+        }
+    }
+
     fn encode(record: &GroupRecord) -> (Bytes, Option<Bytes>) {
         encoding::encode(record)
     }

@@ -44,6 +44,17 @@ async fn new_leader_epoch_replays_the_log_and_waits_until_it_is_committed() {
     world.stop().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn rule_confirmation_is_needed_for_a_response_without_a_commit() {
+    let world = World::loaded(&[1, 2]).await;
+    world.depose_unnoticed();
+    assert_eq!(world.get().await, Ok(0), "this response may be stale");
+    add_committed(&world, 5).await;
+    assert_eq!(world.get().await, Err(ErrorCode::NotCoordinator));
+    assert_eq!(world.counts(), (0, 0));
+    world.stop().await;
+}
+
 /// A client may arrive before the metadata does, or before the replica is made.
 #[tokio::test(start_paused = true)]
 async fn leader_without_a_shard_yet_responds_coordinator_load_in_progress() {

@@ -34,7 +34,7 @@ use ottla_types::random::SeededRandom;
 use ottla_types::testing::Polling;
 use ottla_types::{
     BrokerEpoch, Clock, DirectoryId, ErrorCode, IncarnationId, LeaderEpoch, Monotonic, NodeId,
-    Offset, PartitionEpoch, PartitionId, TopicId, TopicPartition,
+    Offset, PartitionEpoch, PartitionId, TopicId, TopicIdPartition, TopicPartition,
 };
 
 pub const TOPIC: &str = "__counts";
@@ -131,6 +131,10 @@ impl Machine for Counter {
 impl ShardMachine for Counter {
     type Response = i64;
 
+    fn may_be_stale(total: &i64) -> bool {
+        *total == 0
+    }
+
     fn encode(record: &i64) -> (Bytes, Option<Bytes>) {
         (Bytes::from_static(b"add"), Some(record.to_be_bytes().to_vec().into()))
     }
@@ -180,11 +184,20 @@ impl AlterIsr for NoController {
 struct Around {
     settings: TopicConfig,
     live: AtomicBool,
+    is_deposed: AtomicBool,
 }
 
 impl ReplicaHost for Around {
     fn topic_config(&self, _: &Image, _: &Topic) -> TopicConfig {
         self.settings.clone()
+    }
+
+    fn confirm_leader_epoch(
+        &self,
+        _: TopicIdPartition,
+        _: LeaderEpoch,
+    ) -> BoxFuture<'static, bool> {
+        Box::pin(std::future::ready(!self.is_deposed.load(Ordering::SeqCst)))
     }
 
     fn is_live(&self) -> bool {
@@ -242,7 +255,7 @@ impl World {
         let path = PathBuf::from("/data");
         let options = LogDirectoryOptions { path, cluster_id: None, node_id: NodeId(1) };
         let directory = LogDirectory::open(options, environment).unwrap();
-        let around = Arc::new(Around { settings, live: AtomicBool::new(true) });
+        let around = Arc::new(Around { settings, live: true.into(), is_deposed: false.into() });
         let seen = Arc::new(Seen::default());
         let replicas = Replicas::new(ReplicasParts {
             node: NodeId(1),
@@ -358,6 +371,11 @@ impl World {
     /// Sets whether the broker believes that its session lasts.
     pub fn set_live(&self, live: bool) {
         self.around.live.store(live, Ordering::SeqCst);
+    }
+
+    /// Has the controller confirm no leader epoch any more, while the metadata here stays as it is.
+    pub fn depose_unnoticed(&self) {
+        self.around.is_deposed.store(true, Ordering::SeqCst);
     }
 
     /// Reports that broker 2 has everything up to `offset`.

@@ -14,6 +14,7 @@ use super::cast::Cast;
 use super::cue::Cue;
 use super::{Act, Step, quorum};
 use crate::faults::kind::{BROKER, CONTROLLER, Kind};
+use crate::workload::TOPIC;
 use crate::world::stall::{Load, Stall, Which};
 
 pub(super) type Script = Vec<(Cue, Vec<Act>)>;
@@ -44,6 +45,9 @@ pub fn draw(
         scripts.push(("two changes of an ISR cross", crossing));
         scripts.push(("the controller's answer is overtaken", overtaken_answer));
         scripts.push(("the controller's answer is not heard", unheard_answer));
+        if cast.place.topic.as_str() != TOPIC {
+            scripts.extend([("a coordinator does not hear of its successor", deposed as Write); 3]);
+        }
     }
     if cast.other_voters.is_some() {
         scripts.extend(quorum::SCRIPTS);
@@ -92,6 +96,17 @@ pub(super) fn without_records(pairs: &[(i32, i32)]) -> Kind {
 
 pub(super) fn late(from: i32, to: i32, load: Load, which: Which) -> Kind {
     Kind::Stalled(Stall { from: name(from), to: name(to), load, which })
+}
+
+/// A leader with a full disk hands its partitions on. Its heartbeats are answered, but it gets no metadata.
+fn deposed(cast: &Cast, draws: &Draws<'_>) -> Script {
+    let [first, second, _] = cast.replicas;
+    let full = Kind::FullDisk(first);
+    vec![
+        (Cue::After(0), vec![Begin(Kind::Walled(first, Some(CONTROLLER))), Begin(full.clone())]),
+        (Cue::Leads(second), vec![End(full)]),
+        (draws.pause(500, 1_000), vec![]),
+    ]
 }
 
 /// A leader takes over records that its successor lacks. When it comes back under that successor,
