@@ -10,6 +10,7 @@ use super::leader::{BrokerStanding, Standings};
 use super::options::{ReplicaHost, ReplicaOptions};
 use super::suspects::Suspects;
 use super::throttle::{Side, Throttle};
+use super::unsynced::Unsynced;
 use ottla_metadata::{BrokerRegistration, Image};
 use ottla_meters::Traffic;
 use ottla_types::{Clock, NodeId};
@@ -48,6 +49,7 @@ pub(super) struct NodeContext {
     pub(super) suspects: Suspects,
     pub(super) traffic: Traffic,
     pub(super) throttle: Throttle,
+    pub(super) unsynced: Unsynced,
 }
 
 impl NodeContext {

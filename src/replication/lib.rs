@@ -26,6 +26,7 @@
 //! - `repair`: mends damaged segments from other replicas
 //! - `restores`: followers that wait to begin behind remote storage
 //! - `isr_changes`: sends proposals to the controller
+//! - `unsynced`: raises high watermarks after the leaders' own syncs
 //! - `gathered`: the response to one fetch, within its limits
 //! - `idle`: the partitions of a session at which a fetch need not look
 //! - `waiters`: wakes the requests that wait for a partition
@@ -69,6 +70,7 @@ mod suspects;
 mod taking_over;
 mod tasks;
 mod throttle;
+mod unsynced;
 mod waiters;
 mod without_room;
 

@@ -21,6 +21,7 @@ use super::repair::Repairer;
 use super::restores::Restore;
 use super::suspects::Suspects;
 use super::throttle::Throttle;
+use super::unsynced::Unsynced;
 use ottla_log::LogDirectory;
 use ottla_metadata::{BrokerRegistration, Image, MetadataSource};
 use ottla_meters::Traffic;
@@ -111,6 +112,7 @@ impl Replicas {
             suspects: Suspects::default(),
             traffic: Traffic::default(),
             throttle: Throttle::default(),
+            unsynced: Unsynced::default(),
         });
         let peers = Peers::new(
             Arc::clone(&context),

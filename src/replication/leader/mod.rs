@@ -117,6 +117,8 @@ pub struct LeaderState {
     /// The ISR, the ELR and the last known ELR, by the latest metadata.
     last_in_sync: Vec<NodeId>,
     high_watermark: Offset,
+    /// The end of what this node has synced, if only that counts (rule `acks`).
+    synced_end: Option<Offset>,
     /// No deletion beyond this offset has been acknowledged.
     deleted_below: Offset,
     min_isr: usize,
@@ -167,6 +169,7 @@ impl LeaderState {
             elr: assignment.elr.clone(),
             last_in_sync: Vec::new(),
             high_watermark,
+            synced_end: None,
             deleted_below: Offset::ZERO,
             min_isr,
             adding: assignment.adding,
@@ -222,6 +225,10 @@ impl LeaderState {
 
     pub(crate) fn set_last_in_sync(&mut self, replicas: &[NodeId]) {
         replicas.clone_into(&mut self.last_in_sync);
+    }
+
+    pub(crate) fn set_synced_end(&mut self, synced_end: Option<Offset>) {
+        self.synced_end = synced_end;
     }
 
     pub fn set_min_isr(&mut self, min_isr: usize) {
@@ -411,7 +418,7 @@ impl LeaderState {
         ProposalOutcome::Confirmed(Progressed { high_watermark, proposal: None })
     }
 
-    /// Raises the high watermark as far as rules `watermark` and `minimum` allow. Returns it if it
+    /// Raises the high watermark as far as rules `watermark`, `minimum` and `acks` allow. Returns it if it
     /// rose.
     pub fn advance(&mut self, around: Circumstances<'_>) -> Option<Offset> {
         self.note_log_end(around);
@@ -421,7 +428,7 @@ impl LeaderState {
         let held_back_by = |(node, progress): (&NodeId, &FollowerProgress)| {
             self.counts(*node, progress, around).then(|| progress.log_end())
         };
-        let lowest = self.followers.iter().filter_map(held_back_by).min();
+        let lowest = self.followers.iter().filter_map(held_back_by).chain(self.synced_end).min();
         let candidate = lowest.map_or(around.log_end, |lowest| lowest.min(around.log_end));
         (candidate > self.high_watermark).then(|| {
             self.high_watermark = candidate;

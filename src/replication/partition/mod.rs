@@ -30,8 +30,8 @@ mod switch;
 mod transactions;
 mod without_room;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -72,6 +72,7 @@ pub(super) type Proposed = (Arc<Partition>, IsrProposal);
 
 /// One replica on this node.
 pub struct Partition {
+    me: Weak<Partition>,
     topic_partition: TopicPartition,
     topic_id: TopicId,
     /// Changes only when the replica moves to another directory, and only under the role's lock.
@@ -82,6 +83,8 @@ pub struct Partition {
     traffic: PartitionTraffic,
     min_isr: AtomicUsize,
     flush_before_ack: AtomicBool,
+    /// True while it is among the node's unsynced leaders.
+    awaits_sync: AtomicBool,
     validates_schemas: AtomicBool,
     is_leader_throttled: AtomicBool,
     is_follower_throttled: AtomicBool,
@@ -175,7 +178,8 @@ impl Partition {
         throttled: &ThrottledReplicas,
     ) -> Arc<Self> {
         let index = log.topic_partition().partition;
-        Arc::new(Self {
+        Arc::new_cyclic(|me| Self {
+            me: Weak::clone(me),
             topic_partition: log.topic_partition().clone(),
             topic_id: log.topic_id(),
             traffic: node.traffic.of(log.topic_partition()),
@@ -188,6 +192,7 @@ impl Partition {
             proposals,
             min_isr: AtomicUsize::new(config.min_isr),
             flush_before_ack: AtomicBool::new(config.flush_before_ack),
+            awaits_sync: AtomicBool::new(false),
             validates_schemas: AtomicBool::new(config.validates_schemas),
             is_leader_throttled: AtomicBool::new(throttled.leader.has(index)),
             is_follower_throttled: AtomicBool::new(throttled.follower.has(index)),
@@ -309,7 +314,7 @@ impl Partition {
     }
 
     /// The offset up to which the followers have what an acknowledgement needs (rule `acks`). An inherited high watermark does
-    /// not show that they have synced: the earlier leader has counted its own records before their sync.
+    /// not show that they have synced: the earlier leader may have run 0.3.0, or lacked `flush.messages=1`.
     fn replicated_end(&self, leader: &LeaderState) -> Offset {
         match self.flushes_before_ack() {
             true => leader.reported_high_watermark(),
@@ -328,6 +333,11 @@ impl Partition {
         let mut leader = state.lock();
         let (before, replicated) = (leader.high_watermark(), self.replicated_end(&leader));
         let log_end = self.log().log_end_offset();
+        let synced = self.flushes_before_ack().then(|| self.log().flushed_offset());
+        leader.set_synced_end(synced);
+        if synced.is_some_and(|it| it < log_end) && !self.awaits_sync.swap(true, Ordering::AcqRel) {
+            self.node.unsynced.add(Box::pin(Self::commit_once_synced(Weak::clone(&self.me))));
+        }
         let result =
             run(&mut leader, Circumstances { log_end, now, standings: &brokers.standings });
         let high_watermark = leader.high_watermark();

@@ -1,8 +1,9 @@
 //! Appends records as leader, and decides when they are acknowledged (rules `minimum`, `acks` and
 //! `sequences`).
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::RwLockReadGuard;
@@ -13,6 +14,8 @@ use crate::waiters::Interest;
 use ottla_log::{AppendError, AppendInfo, AppendOrigin, Prepared, Round, Rounds, Unserved};
 use ottla_meters::Flow;
 use ottla_types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
+
+const PAUSE_AFTER_FAILED_SYNC: Duration = Duration::from_millis(100);
 
 /// The largest records that share a write with others. Larger ones gain nothing by it.
 const TOGETHER_BYTES: usize = 16 << 10;
@@ -321,6 +324,17 @@ impl Partition {
         }
     }
 
+    /// Raises the high watermark after a sync. If records are unsynced then, that asks for the next.
+    pub(super) async fn commit_once_synced(partition: Weak<Self>) {
+        let Some(partition) = partition.upgrade() else { return };
+        if partition.log().flush().await.is_err() {
+            // The replica is going offline, or has got a log in another directory.
+            tokio::time::sleep(PAUSE_AFTER_FAILED_SYNC).await;
+        }
+        partition.awaits_sync.store(false, Ordering::Release);
+        partition.with_leader(|leader, around| leader.advance(around)).ok();
+    }
+
     /// The result of an append; `None` while it may not be acknowledged yet.
     pub fn committed(&self, produced: &Produced) -> Option<Result<(), ErrorCode>> {
         if let Err(error) = self.check_live() {
@@ -329,6 +343,10 @@ impl Partition {
         if self.flushes_before_ack() && self.log().flushed_offset() < produced.next_offset {
             // A follower may cut the records off, and then no sync ever reaches them.
             return self.leading_epoch().err().map(Err);
+        }
+        if self.flushes_before_ack() {
+            // A single replica's records can be read once they are acknowledged, also with acks=1.
+            self.with_leader(|leader, around| leader.advance(around)).ok();
         }
         if produced.acks != -1 {
             return Some(Ok(()));

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cluster::{Cluster, batch, eventually, idempotent, orders, settings};
+use super::held_offload::Held;
 use crate::throttle::ThrottledReplicas;
 use ottla_log::{AppendOrigin, LogOwner};
 use ottla_storage::Disk;
@@ -292,6 +293,32 @@ async fn with_flush_messages_1_nothing_unsynced_is_acknowledged() {
     let end = cluster.log_on(1).log_end_offset();
     for node in [2, 3] {
         assert_eq!(cluster.log_on(node).flushed_offset(), end, "node {node}");
+    }
+}
+
+#[tokio::test]
+async fn rule_acks_high_watermark_waits_for_the_leaders_sync_with_flush_messages_1() {
+    for replicas in [&[1][..], &[1, 2]] {
+        let settings = TopicConfig { flush_before_ack: true, ..settings(1) };
+        let mut cluster = Cluster::start(2, settings).await;
+        cluster.create("orders", replicas);
+        cluster.until_leading(1).await;
+        let (leader, log) = (cluster.orders_on(1), cluster.log_on(1));
+        for _ in 0..2 {
+            cluster.machine(1).offload.hold(Held::All);
+            let produced = leader.produce(batch(3), 0).unwrap();
+            let end = produced.next_offset;
+            let is_copied =
+                || leader.describe().followers.iter().all(|it| it.log_end_offset == end);
+            eventually("the followers to have the records", is_copied).await;
+            assert_eq!(log.high_watermark(), produced.base_offset);
+            cluster.machine(1).offload.release();
+            eventually("the high watermark", || log.high_watermark() == end).await;
+        }
+        let produced = leader.produce(batch(3), 1).unwrap();
+        log.flush_blocking().unwrap();
+        assert_eq!(leader.committed(&produced), Some(Ok(())));
+        assert_eq!(log.high_watermark() == produced.next_offset, replicas.len() == 1);
     }
 }
 

@@ -252,6 +252,7 @@ impl History {
     }
 
     /// A leader epoch has one leader. It is in the ISR. Its high watermark and its partition epoch do not fall.
+    /// With `flush.messages=1` it commits only what it has synced.
     fn leads(
         &mut self,
         node: i32,
@@ -285,6 +286,10 @@ impl History {
             return Err(format!(
                 "fell back to high watermark {high_watermark} from {before} in {led_epoch}"
             ));
+        }
+        let synced = partition.log().flushed_offset();
+        if partition.flushes_before_ack() && high_watermark > synced.max(*before) {
+            return Err(format!("commits up to {high_watermark}, and has synced up to {synced}"));
         }
         *before = high_watermark;
         Ok(None)

@@ -25,12 +25,25 @@ pub const BUGS: &[Bug] = &[
         )],
     },
     Bug {
+        name: "commits-what-is-not-synced",
+        breaks: "with flush.messages=1 consumers read records before the leader's own sync",
+        edits: &[(
+            "src/replication/leader/mod.rs",
+            "        self.synced_end = synced_end;",
+            "        self.synced_end = synced_end.filter(|_| !PLANTED);",
+        )],
+    },
+    Bug {
         name: "acknowledges-what-is-not-synced",
         breaks: "with flush.messages=1 a leader acknowledges before its own sync",
         edits: &[(
             "src/replication/partition/produce.rs",
             "        if self.flushes_before_ack() && self.log()",
             "        if !PLANTED && self.flushes_before_ack() && self.log()",
+        ), (
+            "src/replication/partition/mod.rs",
+            "        leader.set_synced_end(synced);",
+            "        leader.set_synced_end(synced.filter(|_| !PLANTED));",
         )],
     },
     Bug {
