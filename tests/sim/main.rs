@@ -96,6 +96,11 @@ fn scenarios_break_no_promise() {
 }
 
 #[test]
+fn deposed_coordinators_give_no_stale_answers() {
+    seeds::run_all(Options::deposed_coordinators, 1);
+}
+
+#[test]
 fn one_full_disk_holds_nobody_up() {
     seeds::run_all(Options::full_disk, 1);
 }

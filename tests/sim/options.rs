@@ -31,6 +31,8 @@ pub struct Options {
     pub faults: bool,
     /// True if faults come in an order that does harm, not at random.
     pub scripted: bool,
+    /// True if all scenarios are about a coordinator that does not hear of its successor.
+    pub deposes_coordinators: bool,
     /// True if one disk is full for a while, and nothing else fails.
     pub fills: bool,
     /// True if nobody can connect to the active controller for a while, and nothing else fails.
@@ -130,6 +132,13 @@ impl Options {
         Options { nodes: drawn.nodes.min(4), ..drawn }
     }
 
+    /// Returns a run in which transactional clients come to coordinators that are deposed, and do not know it.
+    pub fn deposed_coordinators(seed: u64) -> Options {
+        let mut options = Options { deposes_coordinators: true, ..Options::scenarios(seed) };
+        options.plan.transactional = vec![Generation::New, Generation::Old];
+        options
+    }
+
     /// Returns a run in which one disk is full for a while, and nothing else fails.
     pub fn full_disk(seed: u64) -> Options {
         let plan = Plan { votes: false, ..Plan::of(seed) };
@@ -195,6 +204,7 @@ impl Options {
             working,
             faults,
             scripted,
+            deposes_coordinators: false,
             fills,
             walled,
             slow_disks: false,

@@ -85,6 +85,8 @@ impl Bug {
             "one_full_disk_holds_nobody_up"
         } else if NEED_SLOW_DISKS.contains(&self.name) {
             "slow_disks_cost"
+        } else if self.name == "deposed-coordinator-is-confirmed" {
+            "deposed_coordinators_give"
         } else if self.name == "never-joins-again" {
             "voters_change_while_some_are_silent"
         } else if is_among(takeover::BUGS) {

@@ -20,9 +20,9 @@ use ottla_types::{Offset, Random};
 
 use super::kind::Kind;
 use crate::options::Options;
-use crate::workload::TOPIC;
 use cast::Cast;
 use cue::{Cue, View};
+use scripts::Only;
 
 pub use cue::World;
 
@@ -52,8 +52,8 @@ struct Step {
 /// Plays the scenarios.
 #[derive(Default)]
 pub struct Stage {
-    /// True if all are about the writes of a queue's leader.
-    loses_share_state: bool,
+    /// The only scenario, if the run has but one.
+    only: Option<Only>,
     /// The steps that are still to come.
     steps: VecDeque<Step>,
     cast: Option<Cast>,
@@ -68,7 +68,11 @@ pub struct Stage {
 impl Stage {
     pub fn new(options: &Options) -> Stage {
         let loses_share_state = options.queue.is_some_and(|queue| queue.loses_state);
-        Stage { loses_share_state, ..Stage::default() }
+        let only = match loses_share_state {
+            true => Some(Only::UnwrittenShareState),
+            false => options.deposes_coordinators.then_some(Only::DeposedCoordinator),
+        };
+        Stage { only, ..Stage::default() }
     }
 
     /// Returns the acts that are due now, and a line for the timeline if a scenario begins.
@@ -115,9 +119,9 @@ impl Stage {
         if world.now < self.since {
             return None;
         }
-        let fits = |cast: &Cast| !self.loses_share_state || cast.place.topic.as_str() == TOPIC;
+        let fits = |cast: &Cast| self.only.is_none_or(|only| only.fits(cast));
         let cast = Cast::find(world, random).filter(fits)?;
-        let (name, steps) = scripts::draw(&cast, self.loses_share_state, random);
+        let (name, steps) = scripts::draw(&cast, self.only, random);
         let word = format!("{name}: {cast:?}");
         (self.steps, self.since) = (steps, world.now);
         self.cast = Some(cast);

@@ -21,10 +21,38 @@ pub(super) type Script = Vec<(Cue, Vec<Act>)>;
 
 pub(super) type Write = fn(&Cast, &Draws<'_>) -> Script;
 
+const DEPOSED: (&str, Write) = ("a coordinator does not hear of its successor", deposed);
+
+/// A scenario that has runs of its own.
+#[derive(Clone, Copy)]
+pub(super) enum Only {
+    UnwrittenShareState,
+    DeposedCoordinator,
+}
+
+impl Only {
+    pub(super) fn fits(self, cast: &Cast) -> bool {
+        let is_internal = cast.place.topic.as_str() != TOPIC;
+        match self {
+            Only::UnwrittenShareState => !is_internal,
+            Only::DeposedCoordinator => is_internal && cast.replicas[0] != cast.controller,
+        }
+    }
+
+    fn script(self) -> (&'static str, Write) {
+        match self {
+            Only::UnwrittenShareState => {
+                ("a leader dies with share state to write", unwritten_state)
+            }
+            Only::DeposedCoordinator => DEPOSED,
+        }
+    }
+}
+
 /// Draws a scenario that this cast can play, and returns it with its name.
-pub fn draw(
+pub(super) fn draw(
     cast: &Cast,
-    loses_share_state: bool,
+    only: Option<Only>,
     random: &dyn Random,
 ) -> (&'static str, VecDeque<Step>) {
     let draws = Draws(random);
@@ -45,15 +73,15 @@ pub fn draw(
         scripts.push(("two changes of an ISR cross", crossing));
         scripts.push(("the controller's answer is overtaken", overtaken_answer));
         scripts.push(("the controller's answer is not heard", unheard_answer));
-        if cast.place.topic.as_str() != TOPIC {
-            scripts.extend([("a coordinator does not hear of its successor", deposed as Write); 3]);
-        }
+    }
+    if Only::DeposedCoordinator.fits(cast) {
+        scripts.extend([DEPOSED; 3]);
     }
     if cast.other_voters.is_some() {
         scripts.extend(quorum::SCRIPTS);
     }
-    if loses_share_state {
-        scripts = vec![("a leader dies with share state to write", unwritten_state)];
+    if let Some(only) = only {
+        scripts = vec![only.script()];
     }
     let (name, write) = scripts[draws.below(scripts.len() as u64)];
     let steps = write(cast, &draws).into_iter().map(|(cue, acts)| Step { cue, acts });
