@@ -118,10 +118,14 @@ fn idle_consumer_takes_over(config: &[(&str, &str)]) {
         living.chain([victim.clone()]).collect()
     };
     let sent: BTreeSet<u64> = history.acknowledged.iter().map(|record| record.number).collect();
-    eventually("every record to be taken", || {
-        let taken: BTreeSet<u64> = numbers(&all()).into_iter().collect();
-        taken.is_superset(&sent).then_some(())
-    });
+    // Members commit each record by itself, so on a busy machine they fall far behind. Only a standstill is a fault.
+    let mut missing = sent.len();
+    while missing > 0 {
+        missing = eventually(&format!("one of the last {missing} records to be taken"), || {
+            let taken: BTreeSet<u64> = numbers(&all()).into_iter().collect();
+            Some(sent.difference(&taken).count()).filter(|left| *left < missing)
+        });
+    }
     // Whoever takes a record again may commit it: the one before may have died before its own commit.
     let mut committed: Vec<u64> = all().iter().flat_map(|events| committed(events)).collect();
     committed.sort_unstable();

@@ -344,10 +344,13 @@ async fn partitions_with_batches_larger_than_a_response_take_turns() {
     // Partitions get their leaders one by one, and the first would have a head start.
     let world = World::new(NEWEST, vec![SourceLog::default(); 3]).await;
     world.caught_up(0).await;
+    // The mirror's own limit grows with the speed of the machine.
+    world.source.state().fetch_max_bytes = Some(1 << 20);
     world.source.state().logs = vec![log; 3];
     world.caught_up(3).await;
     let firsts: Vec<i64> = world.source.state().fetches.iter().map(|(offset, _)| *offset).collect();
     assert!(firsts.is_sorted(), "nobody is first while another is further behind: {firsts:?}");
+    assert!(firsts.iter().filter(|offset| **offset == 1).count() >= 3, "each is first: {firsts:?}");
     world.node.stop().await;
 }
 

@@ -77,6 +77,8 @@ pub struct SourceState {
     pub slowness: Duration,
     /// The pause that the next fetch is answered with.
     pub throttle_ms: i32,
+    /// Its own limit on a response, as `fetch.max.bytes`.
+    pub fetch_max_bytes: Option<i32>,
     /// The offsets of the first partition of each fetch, and when it came.
     pub fetches: Vec<(i64, tokio::time::Instant)>,
 }
@@ -217,7 +219,8 @@ impl SourceState {
             .push((request.topics[0].partitions[0].fetch_offset, tokio::time::Instant::now()));
         let throttle_time_ms = std::mem::take(&mut self.throttle_ms);
         let mut response = FetchResponse { throttle_time_ms, ..Default::default() };
-        let (room_bytes, mut used_bytes) = (usize::try_from(request.max_bytes).unwrap(), 0);
+        let max_bytes = request.max_bytes.min(self.fetch_max_bytes.unwrap_or(i32::MAX));
+        let (room_bytes, mut used_bytes) = (usize::try_from(max_bytes).unwrap(), 0);
         for topic in request.topics.iter().filter(|_| throttle_time_ms == 0) {
             let is_known =
                 self.topic_id.is_some_and(|id| [id, Uuid::nil()].contains(&topic.topic_id));
