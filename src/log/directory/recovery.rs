@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::compact::removed::REMOVED_FILE;
 use crate::directory::damage::DamageNotes;
-use crate::directory::tail::{NoBatch, Tail, check_batch};
+use crate::directory::tail::{MAX_SEARCHED_BYTES, NoBatch, Tail, check_batch};
 use crate::directory::to_open::LogToOpen;
 use crate::error::{ReadError, StorageError};
 use crate::known::epochs::{EpochHistory, EpochStart};
@@ -96,7 +96,7 @@ struct Recovery<'a> {
     awaits_salvage: bool,
     /// True if records of a gap may be back. The catalog knows nothing of their transactions.
     has_lost_bridge: bool,
-    /// True if a crash is not known to explain a bad tail.
+    /// True if a crash is not known to explain an incomplete batch.
     may_be_put_back: bool,
     salvageable: BTreeSet<SalvageableFile>,
 }
@@ -469,12 +469,13 @@ impl<'a> Recovery<'a> {
                 self.note(IncidentKind::Cut, end, end, behind, reason);
             } else {
                 self.cut_bytes += behind;
-                if self.salvages() && !self.is_torn {
-                    let rest = self.shared.keep_unpublished(&segment, self.tail.last_epoch)?;
-                    self.salvageable.extend(rest);
-                } else if self.may_be_put_back {
-                    self.shared.keep_up_to(&segment, file_bytes)?;
-                }
+            }
+            if !trusted && !self.is_torn && self.salvages() {
+                let rest = self.shared.keep_unpublished(&segment, self.tail.last_epoch)?;
+                self.salvageable.extend(rest);
+            } else if !self.is_torn || self.may_be_put_back || behind > MAX_SEARCHED_BYTES {
+                // A power loss may have left these bytes, but nothing proves that.
+                self.shared.keep_tail(&segment)?;
             }
             segment.cut_file()?;
         }

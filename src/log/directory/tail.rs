@@ -7,11 +7,11 @@ use crate::known::epochs::EpochHistory;
 use crate::known::producers::Producers;
 use crate::known::transactions::Transactions;
 use crate::segment::Segment;
-use ottla_record::{Batch, BatchHeader, HEADER_BYTES};
+use ottla_record::{Batch, BatchHeader, HEADER_BYTES, verify_crc};
 use ottla_types::{LeaderEpoch, ProducerId, TimestampMs};
 
 /// The distance behind a cut-off batch within which another one is looked for.
-const MAX_SEARCHED_BYTES: u64 = 32 << 20;
+pub(super) const MAX_SEARCHED_BYTES: u64 = 32 << 20;
 /// Position of the format's number in a batch.
 const MAGIC_AT: usize = 16;
 
@@ -76,7 +76,7 @@ pub(crate) fn check_batch(
     }
     if header.size_bytes() as u64 > left {
         let reason = format!("a batch of {} bytes is cut off after {left}", header.size_bytes());
-        let torn = !has_batch_behind(segment, position, left, &header)?;
+        let torn = !has_corrupt_length(segment, position, left, &header)?;
         return Err(if torn { NoBatch::Torn(reason) } else { NoBatch::Damaged(reason) });
     }
     let epoch = header.partition_leader_epoch;
@@ -145,15 +145,18 @@ fn unreadable(error: ReadError) -> NoBatch {
     }
 }
 
-/// True if a whole batch follows within the `left` bytes behind a header that claims more: then the
-/// claim is wrong, and this is not the end of an interrupted write.
-fn has_batch_behind(
+/// True if the `left` bytes from a header that claims more have its checksum, or hold another whole
+/// batch. Then this is not the end of an interrupted write.
+fn has_corrupt_length(
     segment: &Segment,
     position: u64,
     left: u64,
     claimed: &BatchHeader,
 ) -> Result<bool, NoBatch> {
     let bytes = segment.bytes_at(position, left.min(MAX_SEARCHED_BYTES)).map_err(unreadable)?;
+    if verify_crc(claimed, &bytes).is_ok() {
+        return Ok(true);
+    }
     let is_whole = |at: usize| {
         let mut rest = bytes.slice(at..);
         let follows = |batch: &Batch| {

@@ -72,13 +72,29 @@ impl DirectoryShared {
             it.position > position && it.header.base_offset > offset && !is_stale
         })?;
         let end = later.as_ref().map_or(segment.file_bytes(), |(position, _)| Ok(*position))?;
-        self.keep_up_to(segment, end)?;
+        self.keep_up_to(segment, end, "")?;
         Ok(later.map(|(_, file)| file))
     }
 
-    /// Copies the bytes from the published ones up to `end`.
-    pub(crate) fn keep_up_to(&self, segment: &Segment, end: u64) -> Result<(), StorageError> {
-        let name = file_name(segment.next_offset()) + &damaged_ending(self.clock.wall());
+    /// Copies the bytes behind the published ones, for the administrator alone: their offsets may be assigned again.
+    pub(crate) fn keep_tail(&self, segment: &Segment) -> Result<(), StorageError> {
+        let end = segment.file_bytes()?;
+        if is_zeroed(segment, segment.size_bytes()..end)? {
+            return Ok(());
+        }
+        let copy = || self.keep_up_to(segment, end, ".tail");
+        match copy() {
+            Err(StorageError::DiskFull(_)) => {
+                // Nothing else does that before the directory is open.
+                self.empty_trash();
+                copy()
+            }
+            copied => copied,
+        }
+    }
+
+    fn keep_up_to(&self, segment: &Segment, end: u64, label: &str) -> Result<(), StorageError> {
+        let name = file_name(segment.next_offset()) + label + &damaged_ending(self.clock.wall());
         self.copy_durably(segment, segment.size_bytes()..end, &segment.path().with_file_name(name))
     }
 
@@ -130,17 +146,15 @@ impl Log {
         gap: &Range<Offset>,
     ) -> Result<Option<BatchHeader>, StorageError> {
         let (disk, name) = (&self.shared.disk, file_name(gap.start));
-        for file in disk.list(&self.path).map_err(StorageError::io("list", &self.path))? {
-            if file.name.starts_with(&name) && file.name.ends_with(DAMAGED_SUFFIX) {
-                let copy = Segment::open_at(disk, self.path.join(&file.name), gap.start)?;
-                let header =
-                    header_at(&copy, 0)?.filter(|it| (it.base_offset..it.next_offset()) == *gap);
-                if header.is_some() {
-                    return Ok(header);
-                }
-            }
-        }
-        Ok(None)
+        let files = disk.list(&self.path).map_err(StorageError::io("list", &self.path))?;
+        // Earlier copies, and those with a label, have batches whose offsets were assigned again.
+        let copies = files.iter().filter_map(|file| {
+            let time = file.name.strip_prefix(&name)?.strip_suffix(DAMAGED_SUFFIX)?;
+            Some((time.strip_prefix('.')?.parse::<i64>().ok()?, &file.name))
+        });
+        let Some((_, latest)) = copies.max() else { return Ok(None) };
+        let copy = Segment::open_at(disk, self.path.join(latest), gap.start)?;
+        Ok(header_at(&copy, 0)?.filter(|it| (it.base_offset..it.next_offset()) == *gap))
     }
 }
 
@@ -274,6 +288,18 @@ fn whole_at(
     };
     let Some(header) = header_at(segment, position)?.filter(fits) else { return Ok(None) };
     Ok(unless_corrupt(segment.batch_at(position, &header))?.map(|_| header))
+}
+
+/// Some file systems leave zeros for what a power loss has kept from the device.
+fn is_zeroed(segment: &Segment, bytes: Range<u64>) -> Result<bool, StorageError> {
+    for from in bytes.clone().step_by(SEARCHED_AT_A_TIME) {
+        let length = (bytes.end - from).min(SEARCHED_AT_A_TIME as u64);
+        let read = unless_corrupt(segment.bytes_at(from, length))?;
+        if read.is_none_or(|read| read.iter().any(|byte| *byte != 0)) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 fn header_at(segment: &Segment, position: u64) -> Result<Option<BatchHeader>, StorageError> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ops::{Deref, Range};
+use std::path::Path;
 use std::sync::Arc;
 
 use super::tiering::reopen;
@@ -325,6 +326,70 @@ fn rule_salvage_keeps_a_segment_with_a_corrupt_header_that_is_put_back_over_the_
 }
 
 #[test]
+fn rule_salvage_keeps_every_byte_of_a_corrupt_segment_that_is_put_back_after_a_power_loss() {
+    let epoch = LeaderEpoch(1);
+    let batches = [0, 2, 4].map(|base| batch_at(Offset(base), epoch, 2));
+    for stored in [&batches[..0], &batches[..1]] {
+        for at in 0..batches.concat().len() {
+            let world = World::new();
+            let (directory, log) = one_log(&world);
+            for batch in stored {
+                log.append_as_follower(batch.clone(), epoch).unwrap();
+            }
+            directory.checkpoint_blocking().unwrap();
+            let (path, world) = (log.active().path().to_owned(), world.crash(0));
+            let mut saved = batches.concat();
+            saved[at] ^= 2;
+            world.disk.write_atomic(&path, &saved).unwrap();
+
+            let (_directory, log) = reopen(&world, false);
+            assert_eq!(with_its_copies(&world, &log, &path), saved, "{at}, {}", stored.len());
+        }
+    }
+}
+
+#[test]
+fn rule_salvage_keeps_the_end_of_a_longer_segment_that_is_put_back_over_a_sealed_one() {
+    let (world, whole) = written(0);
+    let [first, second] = [0, 1].map(|it| segment(&whole, it).path().to_owned());
+    // Another replica has rolled later.
+    let saved = [&first, &second].map(|it| world.disk.read(it).unwrap()).concat();
+    world.disk.write_atomic(&first, &saved).unwrap();
+    let (_directory, log) = reopen(&world, false);
+    assert_eq!(with_its_copies(&world, &log, &first), saved);
+}
+
+#[test]
+fn bad_tail_on_a_full_disk_is_cut_only_if_it_is_zeroed() {
+    for byte in [0, 7] {
+        let world = World::new();
+        let (directory, log) = one_log(&world);
+        directory.checkpoint_blocking().unwrap();
+        let (path, world) = (log.active().path().to_owned(), world.crash(0));
+        let (tail, trash) = (vec![byte; 100_000], log.path().join("old.deleted"));
+        world.disk.write_atomic(&path, &tail).unwrap();
+        world.disk.write_atomic(&trash, b"takes room").unwrap();
+        let space = world.disk.space(log.path()).unwrap();
+        world.disk.set_capacity(Some(space.total_bytes - space.available_bytes + 50_000));
+
+        assert_eq!(world.try_open().is_ok(), byte == 0);
+        assert!(byte == 0 || !world.disk.exists(&trash));
+        world.disk.set_capacity(None);
+        let world = world.kill();
+        let (_directory, log) = reopen(&world, false);
+        assert_eq!(with_its_copies(&world, &log, &path) == tail, byte != 0);
+    }
+}
+
+/// Returns the bytes of a segment, followed by those that are set aside.
+fn with_its_copies(world: &World, log: &Log, segment: &Path) -> Vec<u8> {
+    let files = world.disk.list(log.path()).unwrap();
+    let copies = files.iter().filter(|it| it.name.ends_with(".damaged"));
+    let paths = [segment.to_owned()].into_iter().chain(copies.map(|it| log.path().join(&it.name)));
+    paths.flat_map(|it| world.disk.read(&it).unwrap()).collect()
+}
+
+#[test]
 fn segment_that_was_truncated_in_a_gap_and_has_grown_is_not_taken_for_one_that_was_put_back() {
     let (world, epoch) = (World::new(), LeaderEpoch(1));
     let (_directory, log) = one_log(&world);
@@ -497,6 +562,12 @@ fn rule_salvage_does_not_guess_whose_marker_is_corrupt() {
             // The control bit, and the producer id.
             1 => marker[22] ^= 0x20,
             _ => marker[49] ^= 1,
+        }
+        // An earlier cut has kept a record that had the marker's offset.
+        let offset = all[nth].header.base_offset;
+        for label in ["0", "0-9", "tail.0"] {
+            let copy = whole.path().join(format!("{}.{label}.damaged", file_name(offset)));
+            world.disk.write_atomic(&copy, &batch_at(offset, LeaderEpoch(0), 1)).unwrap();
         }
         world.disk.write_atomic(rotten.path(), &bytes).unwrap();
         let (_directory, log) = reopen(&world, false);
