@@ -89,10 +89,13 @@ impl<M: ShardMachine> Active<M> {
         let (sender, receiver) = oneshot::channel();
         self.waiting.insert(id, sender);
         let (end, earlier) = (self.end, self.held.len());
-        match self.decide(now, make(id)) {
+        let command = make(id);
+        let is_notification = M::is_notification(&command);
+        match self.decide(now, command) {
             Ok(()) => {
                 let read = self.held.range(earlier..).find(|held| held.id == id && held.end == end);
-                let needs_confirmation = read.is_some_and(|it| !M::may_be_stale(&it.response));
+                let needs_confirmation =
+                    !is_notification && read.is_some_and(|it| !M::may_be_stale(&it.response));
                 Ok(Decided { id, receiver, needs_confirmation })
             }
             Err(error) => {

@@ -82,6 +82,11 @@ pub trait ShardMachine:
         false
     }
 
+    /// True if the broker only reports something with that command. Its response may then be stale too.
+    fn is_notification(_: &Self::Command) -> bool {
+        false
+    }
+
     /// Encodes a record as key and value. A tombstone has no value.
     fn encode(record: &Self::Record) -> (Bytes, Option<Bytes>);
 

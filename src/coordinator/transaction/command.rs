@@ -114,7 +114,8 @@ pub enum TransactionResponse {
     NeedsProducerId,
     /// The producer's id and epoch from now on: to [`Command::Init`] and [`Command::End`].
     Producer(ProducerIdAndEpoch),
-    /// To [`Command::AddPartitions`]: the transaction includes all of them.
+    /// To [`Command::AddPartitions`]: the transaction includes all of them. To
+    /// [`Command::MarkersWritten`].
     Done,
     /// The result for each partition: to [`Command::VerifyPartitions`].
     Verified(Vec<(TopicPartition, ErrorCode)>),
@@ -122,8 +123,6 @@ pub enum TransactionResponse {
     Listed(Vec<ListedTransaction>),
     /// To [`Command::Describe`].
     Described(Vec<DescribedTransaction>),
-    /// To [`Command::MarkersWritten`].
-    MarkersNoted,
 }
 
 /// An action for the shell, once the decision is committed.

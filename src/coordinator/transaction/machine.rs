@@ -58,7 +58,7 @@ impl Machine for TransactionMachine {
             Command::End(request) => end::end(&mut draft, request),
             Command::MarkersWritten { request_id, id, producer, partitions } => {
                 end::markers_written(&mut draft, &id, producer, &partitions);
-                draft.reply(request_id, TransactionResponse::MarkersNoted);
+                draft.reply(request_id, TransactionResponse::Done);
             }
             Command::List(request_id, filter) => admin::list(&mut draft, request_id, &filter),
             Command::Describe(request_id, ids) => admin::describe(&mut draft, request_id, &ids),
@@ -93,12 +93,15 @@ impl Machine for TransactionMachine {
 impl ShardMachine for TransactionMachine {
     type Response = TransactionResponse;
 
+    fn is_notification(command: &Command) -> bool {
+        matches!(command, Command::MarkersWritten { .. })
+    }
+
     fn may_be_stale(response: &TransactionResponse) -> bool {
         matches!(
             response,
             TransactionResponse::Listed(_)
                 | TransactionResponse::Described(_)
-                | TransactionResponse::MarkersNoted
                 // These two only make the caller ask again.
                 | TransactionResponse::NeedsProducerId
                 | TransactionResponse::Refused(ErrorCode::ConcurrentTransactions)

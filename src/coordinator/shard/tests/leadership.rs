@@ -51,6 +51,8 @@ async fn rule_confirmation_is_needed_for_a_response_without_a_commit() {
     assert_eq!(world.get().await, Ok(0), "this response may be stale");
     add_committed(&world, 5).await;
     assert_eq!(world.get().await, Err(ErrorCode::NotCoordinator));
+    let notification = |id| Command::AddLater(id, Duration::from_secs(60));
+    assert_eq!(world.coordinator.submit("any", notification).await, Ok(5));
     assert_eq!(world.counts(), (0, 0));
     world.stop().await;
 }

@@ -131,6 +131,10 @@ impl Machine for Counter {
 impl ShardMachine for Counter {
     type Response = i64;
 
+    fn is_notification(command: &Command) -> bool {
+        matches!(command, Command::AddLater(..))
+    }
+
     fn may_be_stale(total: &i64) -> bool {
         *total == 0
     }

@@ -214,6 +214,7 @@ impl Bench {
         let (id, producer) = (marking.id.clone(), marking.producer);
         let request_id = RequestId(self.last_request_id);
         self.run(Command::MarkersWritten { request_id, id, producer, partitions });
+        assert_eq!(self.responses[&request_id], TransactionResponse::Done);
     }
 
     fn transaction(&self) -> &Transaction {
