@@ -313,6 +313,11 @@ impl Partition {
         Ok(result)
     }
 
+    /// Does nothing on a follower.
+    fn advance_high_watermark(&self) {
+        self.with_leader(|leader, around| leader.advance(around)).ok();
+    }
+
     /// The offset up to which the followers have what an acknowledgement needs (rule `acks`). An inherited high watermark does
     /// not show that they have synced: the earlier leader may have run 0.3.0, or lacked `flush.messages=1`.
     fn replicated_end(&self, leader: &LeaderState) -> Offset {

@@ -332,7 +332,7 @@ impl Partition {
             tokio::time::sleep(PAUSE_AFTER_FAILED_SYNC).await;
         }
         partition.awaits_sync.store(false, Ordering::Release);
-        partition.with_leader(|leader, around| leader.advance(around)).ok();
+        partition.advance_high_watermark();
     }
 
     /// The result of an append; `None` while it may not be acknowledged yet.
@@ -346,7 +346,7 @@ impl Partition {
         }
         if self.flushes_before_ack() {
             // A single replica's records can be read once they are acknowledged, also with acks=1.
-            self.with_leader(|leader, around| leader.advance(around)).ok();
+            self.advance_high_watermark();
         }
         if produced.acks != -1 {
             return Some(Ok(()));

@@ -201,7 +201,7 @@ impl Partition {
     /// Updates the watermarks after brokers have changed: an ineligible replica no longer holds
     /// them back.
     pub(crate) fn reconsider(&self) {
-        self.with_leader(|leader, around| leader.advance(around)).ok();
+        self.advance_high_watermark();
         self.waiters.wake(Interest::LowWatermark);
     }
 
