@@ -120,6 +120,17 @@ impl Cluster {
         ))
     }
 
+    /// Runs `read` on any connection, and once more if that ends meanwhile, as when its broker stops.
+    pub(crate) async fn read_from_any<T, F: Future<Output = Result<T, ClientError>>>(
+        &self,
+        read: impl Fn(Arc<BrokerClient>) -> F,
+    ) -> Result<T, ClientFailure> {
+        match read(self.any().await?).await {
+            Err(ClientError::Closed { .. }) => Ok(read(self.any().await?).await?),
+            outcome => Ok(outcome?),
+        }
+    }
+
     pub async fn broker(&self, node: NodeId) -> Result<Arc<BrokerClient>, ClientFailure> {
         let address = {
             let state = self.state.lock();
@@ -219,14 +230,19 @@ impl Cluster {
         topics: Option<&[TopicName]>,
         may_create: bool,
     ) -> Result<Arc<Metadata>, ClientFailure> {
-        let connection = self.any().await?;
-        let mut response = connection.call(&metadata_request(topics, may_create)).await?;
-        if topics.is_none() {
-            // Ottla lists its own topic only to those that know its name.
-            let own = metadata_request(Some(&[TopicName::new(GROUP_HISTORY)]), false);
-            let own = connection.call(&own).await?.topics.into_iter();
-            response.topics.extend(own.filter(|topic| topic.error_code == ErrorCode::None.code()));
-        }
+        let read = |connection: Arc<BrokerClient>| async move {
+            let mut response = connection.call(&metadata_request(topics, may_create)).await?;
+            if topics.is_none() {
+                // Ottla lists its own topic only to those that know its name.
+                let own = metadata_request(Some(&[TopicName::new(GROUP_HISTORY)]), false);
+                let own = connection.call(&own).await?.topics.into_iter();
+                response
+                    .topics
+                    .extend(own.filter(|topic| topic.error_code == ErrorCode::None.code()));
+            }
+            Ok(response)
+        };
+        let response = self.read_from_any(read).await?;
         let mut state = self.state.lock();
         let mut metadata = Metadata::clone(&state.metadata);
         if topics.is_none() {

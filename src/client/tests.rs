@@ -29,6 +29,7 @@ use ottla_protocol::messages::api_versions::{ApiVersion, ApiVersionsRequest, Api
 use ottla_protocol::messages::fetch::{
     FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData,
 };
+use ottla_protocol::messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
 use ottla_protocol::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use ottla_protocol::messages::list_offsets::{
     ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopicResponse,
@@ -81,6 +82,8 @@ struct State {
     producers: i64,
     partitions: i32,
     faults: VecDeque<Fault>,
+    /// The next request of this kind has its connection closed.
+    closes_at: Option<ApiKey>,
     max_batch_bytes: usize,
     /// The node that has got each produce or fetch request.
     requested: Vec<i32>,
@@ -243,6 +246,7 @@ fn versions() -> ApiVersionsResponse {
         api_keys: vec![
             row::<ApiVersionsRequest>(),
             row::<MetadataRequest>(),
+            row::<FindCoordinatorRequest>(),
             row::<ProduceRequest>(),
             row::<FetchRequest>(),
             row::<ListOffsetsRequest>(),
@@ -261,6 +265,10 @@ impl Service for Node {
     ) -> BoxFuture<'static, Handled> {
         let mut state = self.state.lock();
         let answer = match ApiKey::from_i16(header.api_key).unwrap() {
+            api if state.closes_at.take_if(|it| *it == api).is_some() => {
+                ServiceResponse::Close("the script says so".to_owned())
+            }
+            ApiKey::FindCoordinator => write(&header, &FindCoordinatorResponse::default()),
             ApiKey::ApiVersions => write(&header, &versions()),
             ApiKey::Metadata => write(&header, &state.metadata()),
             ApiKey::InitProducerId => {
@@ -569,6 +577,18 @@ async fn offset_out_of_range_follows_auto_offset_reset() {
     let failure = tokio::time::timeout(PATIENCE, consumer.next()).await.unwrap().unwrap_err();
     assert_eq!(failure.code(), Some(ErrorCode::OffsetOutOfRange));
     broker.end().await;
+}
+
+#[tokio::test]
+async fn lookups_of_brokers_and_coordinators_outlast_a_connection_that_ends() {
+    let script = Script::start(&[]).await;
+    let cluster = script.cluster().await;
+    script.state.lock().closes_at = Some(ApiKey::Metadata);
+    assert_eq!(cluster.live_brokers().await.unwrap().len(), 2);
+    assert_eq!(script.state.lock().closes_at.replace(ApiKey::FindCoordinator), None);
+    cluster.find_coordinators(&["billing".to_owned()].into()).await.unwrap();
+    assert_eq!(script.state.lock().closes_at, None);
+    script.end().await;
 }
 
 #[tokio::test]

@@ -69,20 +69,23 @@ impl Cluster {
         keys: &BTreeSet<String>,
         key_type: KeyType,
     ) -> Result<PerGroup<Coordinator>, ClientFailure> {
-        let connection = self.any().await?;
-        let template = FindCoordinatorRequest { key_type: key_type as i8, ..Default::default() };
-        if connection.version_of::<FindCoordinatorRequest>()? >= MANY_KEYS {
-            let coordinator_keys = keys.iter().map(Into::into).collect();
-            let request = FindCoordinatorRequest { coordinator_keys, ..template };
-            let response = connection.call(&request).await?;
-            return Ok(response.coordinators.iter().map(found).collect());
-        }
-        let mut all = PerGroup::new();
-        for group in keys {
-            let request = FindCoordinatorRequest { key: group.into(), ..template.clone() };
-            all.insert(group.clone(), found_alone(&connection.call(&request).await?));
-        }
-        Ok(all)
+        self.read_from_any(|connection| async move {
+            let template =
+                FindCoordinatorRequest { key_type: key_type as i8, ..Default::default() };
+            if connection.version_of::<FindCoordinatorRequest>()? >= MANY_KEYS {
+                let coordinator_keys = keys.iter().map(Into::into).collect();
+                let request = FindCoordinatorRequest { coordinator_keys, ..template };
+                let response = connection.call(&request).await?;
+                return Ok(response.coordinators.iter().map(found).collect());
+            }
+            let mut all = PerGroup::new();
+            for group in keys {
+                let request = FindCoordinatorRequest { key: group.into(), ..template.clone() };
+                all.insert(group.clone(), found_alone(&connection.call(&request).await?));
+            }
+            Ok(all)
+        })
+        .await
     }
 
     /// Returns a connection to a coordinator. Refreshes the metadata if its address is unknown.
