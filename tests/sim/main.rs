@@ -101,6 +101,11 @@ fn deposed_coordinators_give_no_stale_answers() {
 }
 
 #[test]
+fn unclean_recovery_waits_for_the_last_in_sync_replicas() {
+    seeds::run_all(Options::unclean_recoveries, 1);
+}
+
+#[test]
 fn one_full_disk_holds_nobody_up() {
     seeds::run_all(Options::full_disk, 1);
 }

@@ -33,6 +33,8 @@ pub struct Options {
     pub scripted: bool,
     /// True if all scenarios are about a coordinator that does not hear of its successor.
     pub deposes_coordinators: bool,
+    /// True if all scenarios are about a partition whose whole ISR restarts uncleanly.
+    pub restarts_uncleanly: bool,
     /// True if one disk is full for a while, and nothing else fails.
     pub fills: bool,
     /// True if nobody can connect to the active controller for a while, and nothing else fails.
@@ -139,6 +141,11 @@ impl Options {
         options
     }
 
+    /// Returns a run in which partitions are left without an in-sync or eligible replica.
+    pub fn unclean_recoveries(seed: u64) -> Options {
+        Options { restarts_uncleanly: true, flush: true, ..Options::scenarios(seed) }
+    }
+
     /// Returns a run in which one disk is full for a while, and nothing else fails.
     pub fn full_disk(seed: u64) -> Options {
         let plan = Plan { votes: false, ..Plan::of(seed) };
@@ -205,6 +212,7 @@ impl Options {
             faults,
             scripted,
             deposes_coordinators: false,
+            restarts_uncleanly: false,
             fills,
             walled,
             slow_disks: false,

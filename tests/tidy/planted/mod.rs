@@ -87,6 +87,8 @@ impl Bug {
             "slow_disks_cost"
         } else if self.name == "deposed-coordinator-is-confirmed" {
             "deposed_coordinators_give"
+        } else if self.name == "recovers-without-waiting" {
+            "unclean_recovery_waits"
         } else if self.name == "never-joins-again" {
             "voters_change_while_some_are_silent"
         } else if is_among(takeover::BUGS) {

@@ -70,6 +70,7 @@ impl Stage {
         let loses_share_state = options.queue.is_some_and(|queue| queue.loses_state);
         let only = match loses_share_state {
             true => Some(Only::UnwrittenShareState),
+            false if options.restarts_uncleanly => Some(Only::UncleanRecovery),
             false => options.deposes_coordinators.then_some(Only::DeposedCoordinator),
         };
         Stage { only, ..Stage::default() }

@@ -28,6 +28,7 @@ const DEPOSED: (&str, Write) = ("a coordinator does not hear of its successor", 
 pub(super) enum Only {
     UnwrittenShareState,
     DeposedCoordinator,
+    UncleanRecovery,
 }
 
 impl Only {
@@ -36,6 +37,7 @@ impl Only {
         match self {
             Only::UnwrittenShareState => !is_internal,
             Only::DeposedCoordinator => is_internal && cast.replicas[0] != cast.controller,
+            Only::UncleanRecovery => true,
         }
     }
 
@@ -45,6 +47,7 @@ impl Only {
                 ("a leader dies with share state to write", unwritten_state)
             }
             Only::DeposedCoordinator => DEPOSED,
+            Only::UncleanRecovery => ("the whole ISR restarts uncleanly", unclean_recovery),
         }
     }
 }
@@ -133,6 +136,29 @@ fn deposed(cast: &Cast, draws: &Draws<'_>) -> Script {
     vec![
         (Cue::After(0), vec![Begin(Kind::Walled(first, Some(CONTROLLER))), Begin(full.clone())]),
         (Cue::Leads(second), vec![End(full)]),
+        (draws.pause(500, 1_000), vec![]),
+    ]
+}
+
+/// The last two in-sync replicas restart uncleanly, and the first is away again when the second is back. It needs
+/// `flush.messages=1`.
+fn unclean_recovery(cast: &Cast, draws: &Draws<'_>) -> Script {
+    let (leader, (follower, other)) = (cast.replicas[0], cast.followers());
+    let held = |id| Begin(without_records(&[(leader, id)]));
+    vec![
+        (Cue::After(0), vec![Begin(Kind::Killed(other)), held(other)]),
+        (Cue::OutOfSync(other), vec![End(Kind::Killed(other))]),
+        (Cue::InService(other), vec![Begin(Kind::Detached(follower)), held(follower)]),
+        (Cue::OutOfSync(follower), vec![End(Kind::Detached(follower))]),
+        (Cue::InService(follower), vec![]),
+        (draws.pause(100, 400), vec![Begin(Kind::Killed(follower))]),
+        // Its session may have to end first, and later the leader's. That takes longer than a cue may.
+        (Cue::After(800), vec![]),
+        (Cue::Fenced(follower), vec![Begin(Kind::Detached(leader))]),
+        (draws.pause(30, 100), vec![End(Kind::Detached(leader))]),
+        (Cue::Decides, vec![]),
+        (Cue::After(800), vec![]),
+        (Cue::InService(leader), vec![]),
         (draws.pause(500, 1_000), vec![]),
     ]
 }
