@@ -11,6 +11,7 @@ use crate::error::ClientFailure;
 use crate::metadata::{Metadata, PartitionMetadata, TopicMetadata};
 use crate::options::ClusterOptions;
 use ottla_net::client::{BrokerClient, ClientError, ClientOptions, Connection, introduction};
+use ottla_net::requester::Throttles;
 use ottla_net::secure::SecureNetwork;
 use ottla_net::transport::{HostPort, Network, TcpNetwork};
 use ottla_protocol::Request;
@@ -70,6 +71,11 @@ impl Cluster {
 
     pub fn clock(&self) -> &Arc<dyn Clock> {
         &self.clock
+    }
+
+    /// The throttle times that this client has to keep to by itself, if it acts for a user of HTTP.
+    pub(crate) fn throttles(&self) -> Option<Arc<Throttles>> {
+        self.network.caller().throttles
     }
 
     /// The metadata from the last answers.

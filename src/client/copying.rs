@@ -17,6 +17,7 @@ use crate::log_offsets::LogPoint;
 use crate::options::{ConsumerOptions, ProducerOptions};
 use crate::producer::{Delivery, Producer, ProducerRecord};
 use crate::reading::PageSize;
+use ottla_protocol::ApiKey;
 use ottla_types::{ErrorCode, Offset, PartitionId, TopicName, TopicPartition};
 
 /// The number of partitions that are read at a time, each one page ahead of the writes.
@@ -112,6 +113,9 @@ impl Copying {
         let parts: Vec<_> = parts.collect();
         let mut pages = iter(parts).flatten_unordered(PARTITIONS_AT_ONCE).boxed();
         while let Some(page) = pages.try_next().await? {
+            if let Some(throttles) = cluster.throttles() {
+                throttles.wait(ApiKey::Produce).await;
+            }
             for record in page {
                 let sent = producer.send(&self.copied.to, written(record)).await;
                 // A lost batch tells more than the later error that the buffer is full.

@@ -96,6 +96,7 @@ impl ClientFailure {
                 | ClientError::Timeout { .. }
                 | ClientError::TooManyInFlight(_) => true,
                 ClientError::NotAdmitted { .. }
+                | ClientError::OverQuota(_)
                 | ClientError::Malformed { .. }
                 | ClientError::UnsupportedVersion { .. }
                 | ClientError::Unencodable { .. } => false,

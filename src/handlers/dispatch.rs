@@ -12,6 +12,7 @@ use futures::future::BoxFuture;
 
 use crate::guards::{Complete, Guarded, Verdict};
 use ottla_meters::Requests;
+use ottla_net::requester::Requester;
 use ottla_net::server::{Begins, Handled, RequestContext, ServiceResponse};
 use ottla_node::security::Rights;
 use ottla_node::security::limits::Charge;
@@ -168,6 +169,7 @@ pub(super) async fn run<R: Guarded, F: Future<Output = Outcome<R::Response>>>(
         encoded: None,
         charge,
         worked: Duration::ZERO,
+        mutes: !matches!(context.requester.get(), Some(Requester::User { .. })),
     };
     let guarded = rights.as_ref().map(|rights| request.guard(version, rights));
     let spent = responder.charge.as_ref().map(|charge| request.spend(version, charge));
@@ -227,6 +229,8 @@ struct Responder {
     charge: Option<Charge>,
     /// How long the client is throttled for the work on its request.
     worked: Duration,
+    /// False if a node holds its user back, and only needs to know the throttle time.
+    mutes: bool,
 }
 
 impl Responder {
@@ -249,6 +253,7 @@ impl Responder {
             return ServiceResponse::Frame(writer.into_parts());
         }
         match self.encode(response, throttle_time) {
+            Ok(throttled) if !self.mutes => ServiceResponse::Frame(throttled.into_parts()),
             Ok(throttled) => ServiceResponse::Throttled(
                 Box::new(ServiceResponse::Frame(throttled.into_parts())),
                 throttle_time,

@@ -18,6 +18,7 @@ use crate::dispatch::{Bounds, DispatchRow};
 use ottla_controller::Controller;
 use ottla_controller::peer::MAGIC;
 use ottla_net::BoxStream;
+use ottla_net::requester::Requester;
 use ottla_net::server::{Handled, RequestContext, Service, ServiceResponse};
 use ottla_node::gate::Gate;
 use ottla_node::security::{Authority, Limits};
@@ -90,13 +91,50 @@ impl KafkaService {
     ) -> BoxFuture<'static, Handled> {
         let entry = self.entry(header.api_key);
         match entry.filter(|entry| entry.advertised.contains(&header.api_version)) {
-            Some(entry) => {
-                let rights = self.authority.as_ref().map(|authority| authority.rights(&context));
-                let charge = self.limits.begin(&context, entry.api, body.len());
-                entry.run(context, header, body, Bounds { rights, charge })
-            }
+            Some(entry) => match self.bounds(context, entry.api, body.len()) {
+                Ok((context, bounds)) => entry.run(context, header, body, bounds),
+                Err(closed) => std::future::ready(Handled::Now(closed)).boxed(),
+            },
             None => std::future::ready(self.refuse(&header)).boxed(),
         }
+    }
+
+    /// Returns whose request it is, with their ACLs and quotas. A claim to speak for somebody else is
+    /// checked each time: it may have been made before the client authenticated.
+    fn bounds(
+        &self,
+        mut context: Arc<RequestContext>,
+        api: ApiKey,
+        request_bytes: usize,
+    ) -> Result<(Arc<RequestContext>, Bounds), ServiceResponse> {
+        let rights_of =
+            |context: &RequestContext| self.authority.as_ref().map(|it| it.rights(context));
+        let mut rights = rights_of(&context);
+        match (context.requester.get(), &rights) {
+            // Without an authorizer anybody may remove a quota anyway.
+            (Some(Requester::Cluster), own)
+                if own.as_ref().is_none_or(|it| it.is_node(&context)) =>
+            {
+                return Ok((context, Bounds { rights, charge: None }));
+            }
+            (Some(Requester::User { principal, address }), Some(own)) => {
+                if !own.is_node(&context) {
+                    let client = &context.principal;
+                    let reason = format!("{client:?} is no node, and may not act for another user");
+                    return Err(ServiceResponse::Close(reason));
+                }
+                context = Arc::new(RequestContext {
+                    principal: Arc::clone(principal),
+                    peer: SocketAddr::new(*address, context.peer.port()),
+                    is_delegated: true,
+                    ..RequestContext::clone(&context)
+                });
+                rights = rights_of(&context);
+            }
+            _ => {}
+        }
+        let charge = self.limits.begin(&context, api, request_bytes);
+        Ok((context, Bounds { rights, charge }))
     }
 }
 

@@ -88,6 +88,10 @@ pub const OWN: [&str; 2] = [MIRROR_VERSION, REMOTE_VERSION];
 /// tiered topics, so that controllers need not be configured for that.
 const REMOTE_STORE: &str = "ottla.remote.store";
 
+/// No feature of the cluster either. A broker lists it if it applies the ACLs of a user for whom a node
+/// acts. Release 0.3.0 takes such requests for the node's own.
+const FORWARDED_USERS: &str = "ottla.forwarded.users";
+
 /// The supported metadata levels, with Kafka's names for them.
 const METADATA_LEVELS: [(i16, &str); 4] =
     [(30, "4.3-IV0"), (31, "4.4-IV0"), (32, "4.4-IV1"), (33, "4.4-IV2")];
@@ -111,6 +115,16 @@ pub fn of_remote_store() -> FeatureRange {
 /// True if a broker that has registered with these features has a store for tiered topics.
 pub fn has_remote_store(known: &[FeatureRange]) -> bool {
     range(known, REMOTE_STORE).1 > 0
+}
+
+/// What a broker with an authorizer adds to the features of its registration.
+pub fn of_forwarded_users() -> FeatureRange {
+    feature(FORWARDED_USERS, 0, 1)
+}
+
+/// True if a broker that has registered with these features authorizes the users for whom nodes act.
+pub fn knows_forwarded_users(known: &[FeatureRange]) -> bool {
+    range(known, FORWARDED_USERS).1 > 0
 }
 
 /// The levels of [`SHARE_VERSION`] and [`STREAMS_VERSION`].

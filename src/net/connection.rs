@@ -474,6 +474,7 @@ pub fn context(
         is_delegated: false,
         client_id: None,
         client_software: Arc::new(OnceLock::new()),
+        requester: Arc::default(),
         lost_brokers_reported: Arc::default(),
         is_follower: Arc::default(),
         on_close: Arc::default(),

@@ -7,6 +7,7 @@
 //!   answers the requests
 //! - [`secure`]: TLS and SASL, on both sides
 //! - [`client`]: [`client::Connection`], typed requests to another broker
+//! - [`requester`]: for whom a node sends requests, and that user's throttle times
 //! - [`watched`]: notes whether anything arrives on a connection
 //! - [`fetch`]: one request over HTTP
 //! - `admission`: the limits on connections and requests, and their use; `pace`, the rate of new
@@ -29,6 +30,7 @@ pub mod fetch;
 pub mod frames;
 mod output;
 mod pace;
+pub mod requester;
 mod responses;
 pub mod rewound;
 pub mod secure;

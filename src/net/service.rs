@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
+use crate::requester::Requester;
 use crate::transport::BoxStream;
 use ottla_meters::Requests;
 use ottla_protocol::codec::Part;
@@ -25,12 +26,14 @@ pub struct RequestContext {
     pub listener: Arc<str>,
     /// The client's principal, as Kafka writes it: `User:ANONYMOUS`.
     pub principal: Arc<str>,
-    /// True if the client acts for the principal by a delegation token.
+    /// True if the client acts for the principal by a delegation token, or as a node.
     pub is_delegated: bool,
     /// The client id in the request's header.
     pub client_id: Option<String>,
     /// The client's software, once an ApiVersions request has named it.
     pub client_software: Arc<OnceLock<ClientSoftware>>,
+    /// For whom the client claims to speak, once an ApiVersions request has said so.
+    pub requester: Arc<OnceLock<Requester>>,
     /// The lost brokers of which this connection's consumer has already heard.
     pub lost_brokers_reported: Arc<AtomicU64>,
     /// True if the connection's last Fetch was a follower's. Metrics count those apart.

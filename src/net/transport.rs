@@ -5,12 +5,14 @@ use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::str::FromStr;
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
+use crate::requester::Caller;
 use crate::send_buffer::SendBuffers;
 
 /// The maximum number of connections that the kernel queues until they are accepted.
@@ -39,6 +41,36 @@ pub trait Network: Send + Sync + fmt::Debug + 'static {
 
     /// Listens on `address`. An empty host means every interface; port 0 means a free port.
     fn bind<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<Box<dyn Listener>>>;
+
+    /// For whom the clients on this network send their requests.
+    fn caller(&self) -> Caller {
+        Caller::default()
+    }
+}
+
+/// The same network for another [`Caller`].
+#[derive(Debug)]
+pub struct CallerNetwork {
+    pub inner: Arc<dyn Network>,
+    pub caller: Caller,
+}
+
+impl Network for CallerNetwork {
+    fn connect<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<BoxStream>> {
+        self.inner.connect(address)
+    }
+
+    fn probe<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<()>> {
+        self.inner.probe(address)
+    }
+
+    fn bind<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
+        self.inner.bind(address)
+    }
+
+    fn caller(&self) -> Caller {
+        self.caller.clone()
+    }
 }
 
 /// A bound address that accepts connections until it is dropped.

@@ -9,6 +9,7 @@ use std::task::{Context, Poll};
 use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use crate::requester::Caller;
 use crate::transport::{BoxStream, HostPort, Listener, Network};
 
 /// A network whose streams note when they receive something.
@@ -30,6 +31,10 @@ impl Network for WatchedNetwork {
 
     fn bind<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
         self.inner.bind(address)
+    }
+
+    fn caller(&self) -> Caller {
+        self.inner.caller()
     }
 }
 

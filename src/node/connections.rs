@@ -120,6 +120,7 @@ impl BrokerConnections {
             is_delegated: false,
             client_id: Some(self.client_id.clone()),
             client_software: Arc::default(),
+            requester: Arc::default(),
             lost_brokers_reported: Arc::default(),
             is_follower: Arc::default(),
             on_close: Arc::default(),

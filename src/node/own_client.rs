@@ -9,7 +9,9 @@ use parking_lot::Mutex;
 use ottla_client::options::{ClusterOptions, Endpoints};
 use ottla_client::{ClientFailure, Cluster};
 use ottla_metadata::{Image, MetadataSource};
+use ottla_net::requester::Caller;
 use ottla_net::secure::ClientSecurity;
+use ottla_net::transport::CallerNetwork;
 use ottla_net::{HostPort, Network};
 use ottla_types::{Clock, NodeId};
 
@@ -56,6 +58,19 @@ impl OwnClient {
         if let Some(cluster) = &*client {
             return Ok(Arc::clone(cluster));
         }
+        let cluster = self.new_client(Arc::clone(&self.network))?;
+        Ok(Arc::clone(client.insert(cluster)))
+    }
+
+    /// Returns another client, which sends its requests for `caller`.
+    ///
+    /// # Errors
+    /// No broker has registered yet.
+    pub fn new_for(&self, caller: Caller) -> Result<Arc<Cluster>, ClientFailure> {
+        self.new_client(Arc::new(CallerNetwork { inner: Arc::clone(&self.network), caller }))
+    }
+
+    fn new_client(&self, network: Arc<dyn Network>) -> Result<Arc<Cluster>, ClientFailure> {
         let others = brokers(&self.metadata.image(), &self.listener);
         let others = others.into_iter().filter(|(node, _)| *node != self.node_id);
         let bootstrap: Vec<HostPort> =
@@ -76,8 +91,7 @@ impl OwnClient {
             retry_backoff: Duration::from_millis(100),
             metadata_max_age: Duration::from_secs(30),
         };
-        let cluster = Cluster::new(options, Arc::clone(&self.network), Arc::clone(&self.clock));
-        Ok(Arc::clone(client.insert(Arc::new(cluster))))
+        Ok(Arc::new(Cluster::new(options, network, Arc::clone(&self.clock))))
     }
 }
 

@@ -120,6 +120,7 @@ pub fn context() -> Arc<RequestContext> {
         is_delegated: false,
         client_id: None,
         client_software: Arc::default(),
+        requester: Arc::default(),
         lost_brokers_reported: Arc::default(),
         is_follower: Arc::default(),
         on_close: Arc::default(),

@@ -221,6 +221,7 @@ fn api_versions_v5_matches_bytes_written_by_hand() {
         client_software_version: "1".into(),
         cluster_id: Some("c".into()),
         node_id: 258,
+        ..Default::default()
     };
     #[rustfmt::skip]
     same(request, 5, &[

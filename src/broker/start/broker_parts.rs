@@ -216,6 +216,7 @@ impl BrokerParts<'_> {
     fn lifecycle(&self, endpoints: Vec<Endpoint>) -> Arc<BrokerLifecycle> {
         let Self { config, controller, directories, seams, .. } = self;
         let store = self.bucket.map(|_| features::of_remote_store());
+        let users = config.security.access.as_ref().map(|_| features::of_forwarded_users());
         let registration = RegisterBroker {
             node_id: config.node_id,
             cluster_id: directories.metadata.cluster_id(),
@@ -224,7 +225,7 @@ impl BrokerParts<'_> {
             rack: config.rack.clone(),
             directories: directories.registered(),
             has_offline_directories: !directories.unopened.is_empty(),
-            features: seams.build.features.iter().cloned().chain(store).collect(),
+            features: seams.build.features.iter().cloned().chain(store).chain(users).collect(),
         };
         let options = LifecycleOptions {
             registration,

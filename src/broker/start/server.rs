@@ -27,7 +27,9 @@ use ottla_config::{BrokerConfig, LiveConfig, ignored};
 use ottla_controller::Controller;
 use ottla_controller::lifecycle::BrokerState;
 use ottla_mirror::MirrorFetcher;
+use ottla_net::requester::{Caller, Requester};
 use ottla_net::server::Server as NetServer;
+use ottla_net::transport::CallerNetwork;
 use ottla_net::{HostPort, Network};
 use ottla_node::background::balancer::Balancer;
 use ottla_node::background::internal_topics::InternalTopics;
@@ -99,7 +101,10 @@ impl Server {
         entrances::check(&config.security, &config.listeners.inter_broker, now_s)
             .map_err(|error| StartError::Listener(error.to_string()))?;
         let dialers = Dialers::load(&config)?;
-        let network = dialers.secure(&config, &seams.network, &seams.random);
+        let network = Arc::new(CallerNetwork {
+            inner: dialers.secure(&config, &seams.network, &seams.random),
+            caller: Caller { requester: Some(Requester::Cluster), throttles: None },
+        });
         let plain_network = Arc::clone(&seams.network);
         let clock = ClusterClock::new(Arc::clone(&seams.clock));
         let seams = Seams { network, clock: Arc::clone(&clock) as _, ..seams };

@@ -96,7 +96,7 @@ impl Serving<'_> {
         let access = self.config.security.access.clone()?;
         let metadata = self.controller.metadata();
         let (clock, notices) = (Arc::clone(&self.seams.clock), Arc::clone(self.notices));
-        Some(Arc::new(Authority::new(access, metadata, clock, notices)))
+        Some(Arc::new(Authority::new(access, metadata, clock, notices).of_node(self.config)))
     }
 
     fn start_http_authenticator(&mut self, authority: Arc<Authority>) -> Arc<HttpAuthenticator> {

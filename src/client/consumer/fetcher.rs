@@ -14,6 +14,7 @@ use crate::consumer::{EARLIEST, LATEST, list_offset};
 use crate::error::ClientFailure;
 use crate::memory::ConsumerMemory;
 use crate::options::{ConsumerOptions, Reset};
+use ottla_protocol::ApiKey;
 use ottla_protocol::messages::fetch::{
     FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData,
 };
@@ -356,6 +357,10 @@ async fn fetch_within(
     leader: NodeId,
     mut request: FetchRequest,
 ) -> Result<FetchResponse, ClientFailure> {
+    // A throttled consumer must not hold memory that others need.
+    if let Some(throttles) = cluster.throttles() {
+        throttles.wait(ApiKey::Fetch).await;
+    }
     let mut reservation = memory.fetched.reserve(RESPONSE_BYTES).await;
     let long_poll = memory.long_polls.try_acquire().ok();
     if long_poll.is_none() {

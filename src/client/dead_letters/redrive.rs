@@ -17,6 +17,7 @@ use crate::dead_letters::sources::Checked;
 use crate::error::ClientFailure;
 use crate::options::{Acks, ProducerOptions};
 use crate::producer::{Delivery, Producer, ProducerRecord};
+use ottla_protocol::ApiKey;
 use ottla_security::acl::Operation;
 use ottla_types::{Monotonic, RateLimiter, TopicPartition};
 
@@ -103,7 +104,13 @@ struct Run<'a> {
 impl Run<'_> {
     async fn send_all(&mut self) -> Result<(), ClientFailure> {
         while self.scan.position().is_some() && self.report() {
-            if let Some(letter) = self.scan.step().await? {
+            let throttles = self.scan.cluster.throttles();
+            let throttle_time =
+                throttles.map_or(Duration::ZERO, |it| it.remaining(ApiKey::Produce));
+            if self.redrive.executes && !throttle_time.is_zero() {
+                // In steps, so that the round is noted and the watcher can stop it.
+                tokio::time::sleep(throttle_time.min(ROUND_TIME)).await;
+            } else if let Some(letter) = self.scan.step().await? {
                 match self.outgoing(&letter).await? {
                     Ok((source, content)) => self.send(letter.id, source, content).await?,
                     Err(obstacle) => self.skip(letter.id, &obstacle),

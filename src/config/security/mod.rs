@@ -148,6 +148,15 @@ fn check_names(review: &mut Review<'_>, listeners: &Listeners) {
     }
 }
 
+/// The principal of a node that connects like this; none if it stands in a token or a certificate.
+pub fn principal_of(client: &ClientSecurity) -> Option<String> {
+    match (&client.sign_in, &client.tls) {
+        (Some(SignIn::With(Credential::Password { user, .. })), _) => Some(format!("User:{user}")),
+        (None, None) => Some(ANONYMOUS.to_owned()),
+        _ => None,
+    }
+}
+
 /// Refuses nodes that could not work with each other: rules are not known before the quorum is.
 fn check_node(
     review: &mut Review<'_>,
@@ -156,11 +165,9 @@ fn check_node(
     client: &ClientSecurity,
 ) {
     let is_open = protocol(review.values, listener) == Ok(SecurityProtocol::Plaintext);
-    let user = match (&client.sign_in, &client.tls) {
-        (Some(SignIn::With(Credential::Password { user, .. })), _) => format!("User:{user}"),
-        (None, None) if is_open => ANONYMOUS.to_owned(),
-        // The name stands in a token or a certificate, or the settings are wrong.
-        _ => return,
+    // Without credentials at a secured listener, the settings are wrong.
+    let Some(user) = principal_of(client).filter(|user| is_open || user != ANONYMOUS) else {
+        return;
     };
     if !access.super_users.contains(&user) {
         let advice = match is_open {

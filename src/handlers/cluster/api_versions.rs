@@ -3,6 +3,8 @@
 //! A request of an unknown version is answered in version 0 with UNSUPPORTED_VERSION and the table,
 //! so that the client can choose a lower one (KIP-511). The service does that before it decodes the
 //! request.
+//!
+//! Nodes also say in it for whom they use the connection: see [`Requester`].
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -11,6 +13,7 @@ use std::time::Duration;
 use crate::dispatch::{Call, Handler, Outcome};
 use ottla_metadata::MetadataSource;
 use ottla_metadata::features::{OWN, shown};
+use ottla_net::requester::Requester;
 use ottla_net::server::ClientSoftware;
 use ottla_protocol::ApiKey;
 use ottla_protocol::messages::api_versions::{
@@ -63,6 +66,19 @@ impl Handler for ApiVersions {
                 error_code: ErrorCode::RebootstrapRequired.code(),
                 ..Default::default()
             };
+        }
+        let Ok(claim) = Requester::claimed_by(&call.request) else {
+            return Outcome::Close("the address of a forwarded user is no IP address".to_owned());
+        };
+        // The service checks the claim. This only tells a node early, and in words, that it will fail.
+        let is_refused = matches!(claim, Some(Requester::User { .. }))
+            && call.rights.is_some_and(|rights| !rights.is_node(&call.context));
+        if is_refused {
+            response.error_code = ErrorCode::ClusterAuthorizationFailed.code();
+        }
+        if claim.is_some_and(|claim| *call.context.requester.get_or_init(|| claim.clone()) != claim)
+        {
+            return Outcome::Close("a connection cannot change its user".to_owned());
         }
         Outcome::Now(response)
     }

@@ -4,6 +4,7 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use crate::requester::OverQuota;
 use crate::transport::HostPort;
 use ottla_protocol::ApiKey;
 
@@ -91,6 +92,9 @@ pub enum ClientError {
     /// Too many requests are unanswered.
     #[error("{0} requests are unanswered on this connection")]
     TooManyInFlight(usize),
+    /// The request was not sent.
+    #[error(transparent)]
+    OverQuota(#[from] OverQuota),
 }
 
 fn no_common_version(

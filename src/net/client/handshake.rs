@@ -32,6 +32,12 @@ pub async fn versions(
         let version = theirs.map_or(0, |row| row.max_version.clamp(0, REQUEST_VERSION));
         response = request_versions(connection, version).await?;
     }
+    if response.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
+        let reason = "it does not let this node act for a user: add the node's own principal to \
+                      super.users there";
+        let address = connection.address().clone();
+        return Err(ClientError::NotAdmitted { address, reason: reason.to_owned() });
+    }
     if response.error_code != ErrorCode::None.code() {
         let name = ErrorCode::from_code(response.error_code).map_or("an error", ErrorCode::name);
         let reason = format!("it refused to tell its versions: {name} ({})", response.error_code);
@@ -48,7 +54,7 @@ pub fn introduce(connection: &Connection) {
         && let Ok(slot) = Arc::clone(&connection.slots).try_acquire_owned()
     {
         // If this cannot be sent, the next request cannot either, and that one has a caller.
-        drop(connection.begin(version.min(REQUEST_VERSION), &introduction(), slot));
+        drop(connection.begin(version.min(REQUEST_VERSION), &first_request(connection), slot));
     }
 }
 
@@ -61,13 +67,22 @@ pub fn introduction() -> ApiVersionsRequest {
     }
 }
 
+/// Also says for whom the connection is used.
+fn first_request(connection: &Connection) -> ApiVersionsRequest {
+    let mut request = introduction();
+    if let Some(requester) = &connection.shared.caller.requester {
+        requester.claim_in(&mut request);
+    }
+    request
+}
+
 async fn request_versions(
     connection: &Connection,
     version: i16,
 ) -> Result<ApiVersionsResponse, ClientError> {
     let slot = Arc::clone(&connection.slots).acquire_owned().await;
     let slot = slot.map_err(|_| connection.shared.ended())?;
-    let frame = connection.begin(version, &introduction(), slot)?.await?;
+    let frame = connection.begin(version, &first_request(connection), slot)?.await?;
     read(Reader::new(frame), version).map_err(|error| ClientError::Malformed {
         address: connection.address().clone(),
         reason: format!("an ApiVersions response of version {version}: {error}"),

@@ -29,6 +29,7 @@ pub use handshake::{SOFTWARE_NAME, introduction};
 
 use crate::client::task::{Outgoing, Shared, Waiting};
 use crate::transport::{BoxStream, HostPort, Network};
+use ottla_protocol::ApiKey;
 use ottla_protocol::codec::{Message, Part, Reader, Request};
 use ottla_protocol::header::{decode_response_header, encode_request};
 
@@ -90,7 +91,8 @@ impl Connection {
         let connecting = async {
             let stream = dial(network, address).await?;
             let stream = std::future::ready(Ok(stream));
-            let mut connection = Connection::over(stream, address, options, Arc::default());
+            let shared = Shared::new(address.clone(), network.caller());
+            let mut connection = Connection::over(stream, shared, options, Arc::default());
             connection.versions = Arc::new(handshake::versions(&connection).await?);
             Ok(connection)
         };
@@ -106,18 +108,19 @@ impl Connection {
             dialled.unwrap_or_else(|_| Err(too_slow(&address, limit)))
         };
         let (options, versions) = (self.options.clone(), Arc::clone(&self.versions));
-        let connection = Connection::over(stream, self.address(), options, versions);
+        let shared = Shared::new(self.address().clone(), self.shared.caller.clone());
+        let connection = Connection::over(stream, shared, options, versions);
         handshake::introduce(&connection);
         connection
     }
 
     fn over(
         stream: impl Future<Output = Result<BoxStream, ClientError>> + Send + 'static,
-        address: &HostPort,
+        shared: Shared,
         options: ClientOptions,
         versions: Versions,
     ) -> Connection {
-        let shared = Arc::new(Shared::new(address.clone()));
+        let shared = Arc::new(shared);
         let (outgoing, requests) = mpsc::channel(options.max_in_flight.max(1));
         let max_response = options.max_response_bytes;
         tokio::spawn(task::run(stream, requests, Arc::clone(&shared), max_response));
@@ -144,13 +147,21 @@ impl Connection {
         version: i16,
         request: &R,
     ) -> Result<R::Response, ClientError> {
-        let slot = Arc::clone(&self.slots).acquire_owned().await;
-        let slot = slot.map_err(|_| self.shared.ended())?;
+        let slot = self.slot(R::API).await?;
         let frame = self.begin(version, request, slot)?.await?;
-        decode::<R>(&self.shared.address, version, frame)
+        decode::<R>(&self.shared, version, frame)
+    }
+
+    /// Waits for the caller's throttle time, and for room among the unanswered requests.
+    async fn slot(&self, api: ApiKey) -> Result<OwnedSemaphorePermit, ClientError> {
+        if let Some(throttles) = &self.shared.caller.throttles {
+            throttles.admit(api).await?;
+        }
+        Arc::clone(&self.slots).acquire_owned().await.map_err(|_| self.shared.ended())
     }
 
     /// Sends a request at once, in the order of the calls, and returns a future of the response.
+    /// It does not wait for the caller's throttle time.
     ///
     /// # Errors
     /// Among others [`ClientError::TooManyInFlight`].
@@ -165,8 +176,8 @@ impl Connection {
         let slot = Arc::clone(&self.slots).try_acquire_owned();
         let slot = slot.map_err(|_| ClientError::TooManyInFlight(self.options.max_in_flight))?;
         let response = self.begin(version, request, slot)?;
-        let address = self.shared.address.clone();
-        Ok(async move { decode::<R>(&address, version, response.await?) })
+        let shared = Arc::clone(&self.shared);
+        Ok(async move { decode::<R>(&shared, version, response.await?) })
     }
 
     /// Sends a request that gets no response: a produce request with acks=0. Waits while the
@@ -247,7 +258,9 @@ impl Connection {
     > {
         let (correlation_id, parts) = self.encode(version, request)?;
         let (reply, response) = oneshot::channel();
-        let waiting = Some((correlation_id, Waiting { reply, slot }));
+        let read_abandoned =
+            |shared: &Shared, version, frame| drop(decode::<R>(shared, version, frame));
+        let waiting = Some((correlation_id, Waiting { reply, slot, version, read_abandoned }));
         self.outgoing.try_send(Outgoing { parts, waiting }).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => {
                 ClientError::TooManyInFlight(self.options.max_in_flight)
@@ -282,15 +295,18 @@ fn too_slow(address: &HostPort, after: Duration) -> ClientError {
 }
 
 fn decode<R: Request>(
-    address: &HostPort,
+    shared: &Shared,
     version: i16,
     frame: Bytes,
 ) -> Result<R::Response, ClientError> {
     let mut reader = Reader::new(frame);
     let decoded = decode_response_header(R::API, version, &mut reader)
         .and_then(|_| R::Response::decode(&mut reader, version));
+    if let Some(throttles) = &shared.caller.throttles {
+        throttles.note(R::API, reader.throttle_time());
+    }
     decoded.map_err(|error| ClientError::Malformed {
-        address: address.clone(),
+        address: shared.address.clone(),
         reason: format!("a {:?} response of version {version}: {error}", R::API),
     })
 }

@@ -12,6 +12,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, mpsc, oneshot};
 use crate::client::error::ClientError;
 use crate::frames::{FrameBuffer, Progress};
 use crate::output::Output;
+use crate::requester::Caller;
 use crate::secure::{SessionOver, explained};
 use crate::transport::{BoxStream, HostPort};
 use ottla_protocol::codec::Part;
@@ -36,6 +37,9 @@ pub struct Waiting {
     pub reply: oneshot::Sender<Bytes>,
     /// The request's slot among those in flight.
     pub slot: OwnedSemaphorePermit,
+    pub version: i16,
+    /// Notes the throttle time of a response for which nobody waits any more.
+    pub read_abandoned: fn(&Shared, i16, Bytes),
 }
 
 /// The state shared by a connection, its task and the futures of its responses.
@@ -43,14 +47,15 @@ pub struct Waiting {
 pub struct Shared {
     /// The broker's address.
     pub address: HostPort,
+    pub caller: Caller,
     end: OnceLock<ClientError>,
     hang_up: Notify,
 }
 
 impl Shared {
     /// The state of an open connection.
-    pub fn new(address: HostPort) -> Self {
-        Self { address, end: OnceLock::new(), hang_up: Notify::new() }
+    pub fn new(address: HostPort, caller: Caller) -> Self {
+        Self { address, caller, end: OnceLock::new(), hang_up: Notify::new() }
     }
 
     /// Ends the connection for this reason, unless it has already ended.
@@ -173,11 +178,15 @@ fn deliver(
         };
         let correlation_id = i32::from_be_bytes(*correlation_id);
         match in_flight.remove(&correlation_id) {
-            Some(Waiting { reply, slot }) => {
+            Some(Waiting { reply, slot, version, read_abandoned }) => {
                 // First, because the caller may ask at once if the connection is idle.
                 drop(slot);
-                // The caller may have stopped waiting.
-                drop(reply.send(frame));
+                // The caller may have stopped waiting. That is no way round a quota.
+                if let Err(frame) = reply.send(frame)
+                    && shared.caller.throttles.is_some()
+                {
+                    read_abandoned(shared, version, frame);
+                }
             }
             None => {
                 return Err(shared.malformed(format!("an answer to no request: {correlation_id}")));

@@ -8,11 +8,13 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinHandle;
 
 use super::*;
-use crate::transport::{BoxStream, Listener, TcpNetwork};
+use crate::requester::{Caller, Throttles};
+use crate::transport::{BoxStream, CallerNetwork, Listener, TcpNetwork};
 use ottla_protocol::header::{decode_request_header, encode_response_header};
 use ottla_protocol::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
 use ottla_protocol::{ApiKey, Writer};
 use ottla_types::ErrorCode;
+use ottla_types::clock::SystemClock;
 
 fn options() -> ClientOptions {
     ClientOptions { connect_timeout: Duration::from_secs(5), ..ClientOptions::default() }
@@ -237,6 +239,30 @@ async fn request_timeout_ends_the_connection() {
     let error = connection.call(&ApiVersionsRequest::default()).await.unwrap_err();
     assert!(matches!(error, ClientError::Timeout { .. }), "{error}");
     assert!(connection.is_closed());
+    broker.await.unwrap();
+}
+
+#[tokio::test]
+async fn throttle_time_holds_even_if_nobody_waited_for_its_response() {
+    let (address, broker) = broker(|mut it| async move {
+        it.handshake().await;
+        let (version, correlation_id) = it.request().await;
+        let mut writer = Writer::throttling(Duration::from_secs(600));
+        encode_response_header(ApiKey::ApiVersions, version, correlation_id, &mut writer);
+        ApiVersionsResponse::default().encode(&mut writer, version).unwrap();
+        it.frame(&writer.into_bytes()).await;
+    })
+    .await;
+    let throttles = Some(Arc::new(Throttles::new(Arc::new(SystemClock::new()))));
+    let network = CallerNetwork {
+        inner: Arc::new(TcpNetwork),
+        caller: Caller { requester: None, throttles },
+    };
+    let connection = Connection::connect(&network, &address, options()).await.unwrap();
+    drop(connection.send(&ApiVersionsRequest::default()).unwrap());
+    connection.closed().await;
+    let error = connection.call(&ApiVersionsRequest::default()).await.unwrap_err();
+    assert!(matches!(error, ClientError::OverQuota(_)), "{error}");
     broker.await.unwrap();
 }
 

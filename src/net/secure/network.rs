@@ -7,6 +7,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use futures::future::BoxFuture;
 
+use crate::requester::Caller;
 use crate::secure::issuer::TokenCache;
 use crate::secure::renewing::{Renewal, Renewing};
 use crate::secure::sign_in::sign_in;
@@ -229,5 +230,9 @@ impl Network for SecureNetwork {
 
     fn bind<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
         self.inner.bind(address)
+    }
+
+    fn caller(&self) -> Caller {
+        self.inner.caller()
     }
 }

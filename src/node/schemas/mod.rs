@@ -27,13 +27,12 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 
 use crate::own_client::OwnClient;
-use ottla_client::ClientFailure;
-use ottla_client::schemas::SchemasChanged;
+use ottla_client::{ClientFailure, Cluster};
 use ottla_metadata::MetadataSource;
 use ottla_schema::reader::Reader;
 use ottla_schema::registry::{Change, ChangeResponse, Registry, RegistryError};
 use ottla_storage::Offload;
-use ottla_types::{Offset, watch};
+use ottla_types::{ErrorCode, Offset, watch};
 
 pub use contract::Contracts;
 pub use decider::Decider;
@@ -41,6 +40,8 @@ pub use searching::search_decoded_by;
 
 /// The longest wait until this node has read what the leader has written.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// The registry's code for a user who is denied the operation.
+const FORBIDDEN: u32 = 40_301;
 /// The registry's code for an outcome that is not known.
 const TIMED_OUT: u32 = 50_002;
 /// The registry's code if the leader cannot be asked.
@@ -108,8 +109,25 @@ impl Schemas {
     /// # Errors
     /// The registry's refusal, or the reason why its outcome is not known.
     pub async fn change(&self, change: Change) -> Result<ChangeResponse, RegistryError> {
-        let changed =
-            self.call_leader(Some(&change)).await.map_err(|error| not_forwarded(&error))?;
+        self.change_through(self.client.cluster(), change).await
+    }
+
+    /// The same through the client of the user who wants the change.
+    ///
+    /// # Errors
+    /// As [`Schemas::change`], or the leader denies it to that user.
+    pub async fn change_through(
+        &self,
+        client: Result<Arc<Cluster>, ClientFailure>,
+        change: Change,
+    ) -> Result<ChangeResponse, RegistryError> {
+        let changed = async { client?.alter_schemas(Some(&change)).await };
+        let changed = changed.await.map_err(|error| match error.code() {
+            Some(ErrorCode::TopicAuthorizationFailed) => {
+                RegistryError::new(FORBIDDEN, "that takes the right Write on the Topic _schemas")
+            }
+            _ => not_forwarded(&error),
+        })?;
         // The change is made, even if this node does not know of it in time.
         self.reached(changed.end).await;
         changed.outcome.unwrap_or_else(|| Err(not_forwarded(&"it has not answered")))
@@ -118,7 +136,7 @@ impl Schemas {
     /// Waits until the view includes everything that was written before this call. If the leader
     /// does not answer, the view is as good as it can be.
     pub async fn catch_up(&self) {
-        match self.call_leader(None).await {
+        match async { self.client.cluster()?.alter_schemas(None).await }.await {
             Ok(known) => {
                 self.reached(known.end).await;
             }
@@ -129,10 +147,6 @@ impl Schemas {
     /// The id of the cluster; empty before it has one.
     pub fn cluster_id(&self) -> String {
         self.metadata.image().cluster_id.as_ref().map(ToString::to_string).unwrap_or_default()
-    }
-
-    async fn call_leader(&self, change: Option<&Change>) -> Result<SchemasChanged, ClientFailure> {
-        self.client.cluster()?.alter_schemas(change).await
     }
 
     /// Waits until the view includes everything before `end`. Returns false if it takes too long.

@@ -10,7 +10,8 @@ use parking_lot::Mutex;
 
 use crate::security::Notices;
 use crate::security::refusals::{Refusals, Refused};
-use ottla_config::security::AccessConfig;
+use ottla_config::BrokerConfig;
+use ottla_config::security::{AccessConfig, principal_of};
 use ottla_metadata::topic_name::is_unlisted;
 use ottla_metadata::{Access, Image, MetadataSource};
 use ottla_net::server::RequestContext;
@@ -22,6 +23,9 @@ use ottla_types::{Clock, TopicId, TopicName};
 /// Keeps the rules of access.
 pub struct Authority {
     config: AccessConfig,
+    inter_broker_listener: String,
+    /// This node's principal at other brokers, if its configuration tells.
+    own_principal: Option<String>,
     metadata: Arc<dyn MetadataSource>,
     clock: Arc<dyn Clock>,
     arranged: ArcSwap<Arranged>,
@@ -45,6 +49,8 @@ impl Authority {
     ) -> Authority {
         Authority {
             config,
+            inter_broker_listener: String::new(),
+            own_principal: None,
             metadata,
             clock,
             arranged: ArcSwap::default(),
@@ -52,6 +58,14 @@ impl Authority {
             refusals: Refusals::new(Arc::clone(&notices)),
             notices,
         }
+    }
+
+    /// Takes from a node's configuration how to recognise nodes that are no super users.
+    #[must_use]
+    pub fn of_node(self, config: &BrokerConfig) -> Authority {
+        let own_principal = principal_of(&config.security.to_brokers);
+        let inter_broker_listener = config.listeners.inter_broker.clone();
+        Authority { inter_broker_listener, own_principal, ..self }
     }
 
     /// Returns what a client may do.
@@ -66,6 +80,7 @@ impl Authority {
             is_super: self.config.super_users.contains(&*principal),
             authority: Arc::clone(self),
             principal,
+            address,
             host: host(address).into(),
             image,
             is_authenticated: None,
@@ -126,6 +141,7 @@ pub struct Rights {
     arranged: Arc<Arranged>,
     is_super: bool,
     principal: Arc<str>,
+    address: IpAddr,
     host: Arc<str>,
     image: Arc<Image>,
     is_authenticated: Option<Condition>,
@@ -168,6 +184,20 @@ impl Rights {
     /// False once the user of an HTTP request was deleted, or has another password.
     pub fn is_authenticated(&self) -> bool {
         self.is_authenticated.as_ref().is_none_or(|is_so| is_so())
+    }
+
+    /// True if the client of `context` counts as a node, and so may act for other principals. No ACL makes it
+    /// one: an administrator could then put any name on a change.
+    pub fn is_node(&self, context: &RequestContext) -> bool {
+        let Authority { inter_broker_listener, own_principal, .. } = &*self.authority;
+        let is_broker = *context.listener == **inter_broker_listener
+            && own_principal.as_deref() == Some(self.principal());
+        !context.is_delegated && (self.is_super || is_broker)
+    }
+
+    /// True if the client would have the same rights at `address`.
+    pub fn are_same_at(&self, address: IpAddr) -> bool {
+        self.arranged.rules.are_alike([&self.host, &host(address)])
     }
 
     /// True if the client may do it. A refusal is logged.
@@ -240,6 +270,10 @@ impl Rights {
     /// Who the client is, such as `User:ada`.
     pub fn principal(&self) -> &str {
         &self.principal
+    }
+
+    pub fn address(&self) -> IpAddr {
+        self.address
     }
 
     pub fn topic(&self, operation: Operation, name: &str) -> bool {

@@ -181,7 +181,7 @@ impl Charge {
                 let amount = self.request_bytes as f64;
                 self.limits.note(self, Quantity::ProducerByteRate, amount, now)
             }
-            ApiKey::Fetch | ApiKey::ShareFetch => {
+            ApiKey::Fetch | ApiKey::ShareFetch | ApiKey::SearchRecords => {
                 self.limits.note(self, Quantity::ConsumerByteRate, response_bytes as f64, now)
             }
             _ => Duration::ZERO,

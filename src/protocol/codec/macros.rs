@@ -118,6 +118,7 @@ macro_rules! message {
                 let mut message = Self::default();
                 $($crate::message!(@read message.$field, reader, form, [$versions]
                     $(, tag $tag)? $(, nullable $nullable)?);)*
+                $($crate::message!(@throttle reader, message.$field, $field);)*
                 if form.flexible {
                     $crate::codec::read_tagged_fields(reader, |tag, reader| {
                         $($(if tag == $tag && ($versions).contains(&form.version) {
@@ -250,6 +251,9 @@ macro_rules! message {
     (@error $writer:ident, $place:expr, partition_error_code) => { $writer.note_error($place); };
     (@error $writer:ident, $place:expr, throttle_time_ms) => { $writer.note_throttle_time(); };
     (@error $writer:ident, $place:expr, $other:ident) => {};
+
+    (@throttle $reader:ident, $place:expr, throttle_time_ms) => { $reader.note_throttle_time($place); };
+    (@throttle $reader:ident, $place:expr, $other:ident) => {};
 
     (@dropped $place:expr, $form:ident, $name:expr, $default:expr, $type:ty, ignorable) => {};
     (@dropped $place:expr, $form:ident, $name:expr, $default:expr, $type:ty, emptied) => {

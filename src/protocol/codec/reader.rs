@@ -1,5 +1,7 @@
 //! Reads values from a frame. A length that the frame merely claims never causes an allocation.
 
+use std::time::Duration;
+
 use bytes::{Buf, Bytes};
 use uuid::Uuid;
 
@@ -57,12 +59,23 @@ pub enum DecodeError {
 #[derive(Debug, Clone)]
 pub struct Reader {
     bytes: Bytes,
+    throttle_time_ms: i32,
 }
 
 impl Reader {
     /// Starts at the beginning of `bytes`.
     pub fn new(bytes: Bytes) -> Self {
-        Self { bytes }
+        Self { bytes, throttle_time_ms: 0 }
+    }
+
+    /// Notes a response's `throttle_time_ms`.
+    pub fn note_throttle_time(&mut self, throttle_time_ms: i32) {
+        self.throttle_time_ms = throttle_time_ms;
+    }
+
+    /// The throttle time of the response that was read.
+    pub fn throttle_time(&self) -> Duration {
+        Duration::from_millis(u64::try_from(self.throttle_time_ms).unwrap_or(0))
     }
 
     /// The number of bytes that remain.

@@ -14,6 +14,12 @@ message! {
         cluster_id: Option<Str> [5..; ignorable];
         /// The node that it expects to reach.
         node_id: i32 [5..; ignorable] = -1;
+        /// Ottla's own: true if a node uses this connection for the cluster's own work.
+        is_cluster_work: bool [3.., tag 10_000; ignorable];
+        /// Ottla's own: the user for whom a node uses this connection; empty if there is none.
+        forwarded_principal: Str [3.., tag 10_001];
+        /// Ottla's own: that user's IP address.
+        forwarded_address: Str [3.., tag 10_002];
     }
 
     /// The APIs, versions and features that a broker supports.

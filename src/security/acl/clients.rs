@@ -105,6 +105,11 @@ impl Clients {
         }
     }
 
+    pub(super) fn are_alike(&self, hosts: [&str; 2]) -> bool {
+        let [one, other] = hosts.map(|host| self.applying(Acl::EVERYBODY, host));
+        (one.host, one.range) == (other.host, other.range)
+    }
+
     pub(super) fn applying(&self, principal: &str, host: &str) -> Applying<'_> {
         let range = match self.ranges.is_empty() {
             true => None,

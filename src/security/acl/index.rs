@@ -102,6 +102,11 @@ impl AclIndex {
         ruling
     }
 
+    /// True if no rule tells these hosts apart.
+    pub fn are_alike(&self, hosts: [&str; 2]) -> bool {
+        self.clients.are_alike(hosts)
+    }
+
     /// True if the client may do it with at least one resource of that type (KIP-679).
     ///
     /// A rule that allows it counts unless another denies it for all that the first is about: the
