@@ -20,6 +20,7 @@ use crate::machine::{Command, ControllerRefusal, Reply};
 use crate::quorum_info::QuorumInfo;
 use crate::raft::types::{LogMarks, MemberNode, TypeConfig};
 use ottla_log::LastRegistration;
+use ottla_security::ANONYMOUS;
 use ottla_types::text::client_name;
 use ottla_types::{
     BrokerEpoch, DirectoryId, ErrorCode, IncarnationId, LeaderEpoch, NodeId, Offset, TimestampMs,
@@ -258,6 +259,9 @@ impl fmt::Display for QuorumChange {
     }
 }
 
+/// The most characters of a principal that the timeline keeps.
+const LONGEST_PRINCIPAL: usize = 256;
+
 /// The client that requested a command.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
@@ -274,7 +278,15 @@ impl Origin {
     /// Returns the client's name for people; none if the broker itself asks, which has no address.
     pub fn client(&self) -> Option<String> {
         let address: SocketAddr = self.client_address.parse().ok()?;
-        (address.port() != 0).then(|| client_name(self.client_id.as_deref(), address.ip()))
+        let mut name = client_name(self.client_id.as_deref(), address.ip());
+        // The principal comes last: the client chooses its id, and could pass one off in that.
+        if !self.principal.is_empty() && self.principal != ANONYMOUS {
+            name.push_str(" as ");
+            name.extend(
+                self.principal.chars().filter(|it| !it.is_control()).take(LONGEST_PRINCIPAL),
+            );
+        }
+        (address.port() != 0).then_some(name)
     }
 }
 
