@@ -7,6 +7,8 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use ottla_client::ClientFailure;
+use ottla_net::client::ClientError;
+use ottla_net::requester::OverQuota;
 use ottla_types::ErrorCode;
 
 /// An error to return to the client.
@@ -67,6 +69,13 @@ impl IntoResponse for ApiError {
     }
 }
 
+impl From<OverQuota> for ApiError {
+    fn from(over: OverQuota) -> ApiError {
+        let code = ErrorCode::ThrottlingQuotaExceeded.name();
+        ApiError::new(StatusCode::TOO_MANY_REQUESTS, code, over.to_string())
+    }
+}
+
 impl From<ClientFailure> for ApiError {
     fn from(failure: ClientFailure) -> ApiError {
         match failure {
@@ -85,6 +94,7 @@ impl From<ClientFailure> for ApiError {
             ClientFailure::TimedOut { .. } => {
                 ApiError::kafka(ErrorCode::RequestTimedOut, failure.to_string())
             }
+            ClientFailure::Connection(ClientError::OverQuota(over)) => over.into(),
             ClientFailure::Connection(_) => {
                 ApiError::kafka(ErrorCode::NetworkException, failure.to_string())
             }

@@ -2,10 +2,10 @@
 //!
 //! - [`server`]: [`HttpServer`], the listeners from start to stop; `accepts`, who gets a connection slot; `connection`, their timeouts
 //! - `threads`: where all of this runs; `memory`: what all clients may take together
-//! - [`node`]: [`Node`], the routes' access to the node that serves them, and its client
+//! - [`node`]: [`Node`], the routes' access to the node that serves them; `clients`: its Kafka clients, one for each user
 //! - `recent`: caches brokers' answers for a moment
-//! - `routes`: all paths together; `guard`: protection against other sites; `users`: who may do what; `rights`: the
-//!   same for what a path does not name; `visible`: what lists leave out; `session`: people sign in
+//! - `routes`: all paths together; `guard`: protection against other sites; `users`: whose request it is; `rights`: that
+//!   user's ACLs, for what no broker sees; `visible`: what lists leave out; `session`: people sign in
 //! - `encrypted`: connections with TLS; `certificate`: what they show
 //! - `api`: one file per resource; `error`, `extract`: its errors and its parameters
 //! - `registry`: the API of the schema registry; `rest`: the API of Confluent's REST Proxy; `queues`:
@@ -15,13 +15,14 @@
 //! - `assets`: the console's files, which are in `console/`
 //!
 //! The state of the cluster is read from this node's committed metadata. Everything else, and every
-//! change, goes to the brokers over the Kafka protocol, to this node first. So all of Kafka's
-//! checks apply here too, with the same errors.
+//! change, goes to the brokers over the Kafka protocol, as the request's user. So all of Kafka's
+//! checks, ACLs and quotas apply here too. `tests/parity` holds every route to that.
 
 mod accepts;
 mod api;
 mod assets;
 mod certificate;
+mod clients;
 mod connection;
 mod encrypted;
 mod error;

@@ -7,7 +7,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
 use crate::node::Node;
-use crate::rights::UserRights;
+use crate::rights::{ClusterViewer, UserRights};
 use ottla_broker::metrics::{CONTENT_TYPE, Names};
 
 /// Returns this node's metrics in Prometheus' text format.
@@ -17,7 +17,11 @@ use ottla_broker::metrics::{CONTENT_TYPE, Names};
     tag = "health",
     responses((status = 200, body = String, content_type = "text/plain"), (status = 503, body = String))
 )]
-pub(super) async fn scrape(State(node): State<Arc<Node>>, rights: UserRights) -> Response {
+pub(super) async fn scrape(
+    State(node): State<Arc<Node>>,
+    _: ClusterViewer,
+    rights: UserRights,
+) -> Response {
     page(&node, &rights, Names::Own).await
 }
 
@@ -28,7 +32,11 @@ pub(super) async fn scrape(State(node): State<Arc<Node>>, rights: UserRights) ->
     tag = "health",
     responses((status = 200, body = String, content_type = "text/plain"), (status = 503, body = String))
 )]
-pub(super) async fn scrape_with_jmx(State(node): State<Arc<Node>>, rights: UserRights) -> Response {
+pub(super) async fn scrape_with_jmx(
+    State(node): State<Arc<Node>>,
+    _: ClusterViewer,
+    rights: UserRights,
+) -> Response {
     page(&node, &rights, Names::WithJmx).await
 }
 

@@ -11,11 +11,14 @@ use crate::api::mirrors::comparisons::Comparisons;
 use crate::api::pace::Pace;
 use crate::api::queues::jobs::Redrives;
 use crate::api::vitals::Vitals;
+use crate::clients::Clients;
+use crate::error::ApiError;
 use crate::memory::pools::Memory;
 use crate::queues::sessions::Sessions;
 use crate::recent::Recent;
 use crate::rest::consumers::instances::Instances;
 use crate::rest::writers::Writers;
+use crate::rights::{Right, UserRights};
 use ottla_broker::Server;
 use ottla_broker::health::HealthProbe;
 use ottla_broker::metrics::MetricsProbe;
@@ -26,12 +29,14 @@ use ottla_client::properties::{Properties, SettingError};
 use ottla_client::{ClientFailure, Cluster};
 use ottla_config::LiveConfig;
 use ottla_controller::{Controller, await_image};
+use ottla_metadata::features::knows_forwarded_users;
 use ottla_metadata::{Image, MetadataSource};
 use ottla_net::HostPort;
 use ottla_node::own_client::{API_TIMEOUT, OwnClient, REQUEST_TIMEOUT};
 use ottla_node::schemas::Schemas;
 use ottla_node::security::Entrances;
 use ottla_node::security::http_authenticator::HttpAuthenticator;
+use ottla_protocol::ApiKey;
 use ottla_types::{Clock, NodeId, watch};
 
 /// The most streams on all connections together. Each may have a consumer of its own.
@@ -42,6 +47,9 @@ const FETCH_BYTES: i32 = 512 << 10;
 const KNOWN_SOON: Duration = Duration::from_secs(2);
 /// The longest wait for a broker to tell the sizes of its logs.
 const SIZES_PATIENCE: Duration = Duration::from_secs(2);
+
+/// The time between two checks that a read is still within its quota.
+const QUOTA_CHECK: Duration = Duration::from_secs(1);
 
 pub struct Node {
     pub(super) probe: HealthProbe,
@@ -73,7 +81,7 @@ pub struct Node {
     pub(super) streams: Arc<Semaphore>,
     /// True once the node stops serving HTTP.
     pub(super) stopping: Arc<watch::Sender<bool>>,
-    client: OwnClient,
+    pub(super) clients: Arc<Clients>,
 }
 
 impl Node {
@@ -85,6 +93,14 @@ impl Node {
         let live = server.configuration().clone();
         let defaults = Properties::default();
         let memory = Arc::new(Memory::default());
+        let own = OwnClient::new(
+            "ottla-console",
+            (live.started_with().node_id, server.address_between_brokers().cloned()),
+            live.started_with().listeners.inter_broker.clone(),
+            server.controller().metadata(),
+            Arc::clone(server.network()),
+            Arc::clone(&clock),
+        );
         Ok(Node {
             probe: server.health_probe(),
             metrics: server.metrics_probe(),
@@ -121,14 +137,7 @@ impl Node {
             queues: Sessions::default(),
             streams: Arc::new(Semaphore::new(MAX_STREAMS)),
             stopping: Arc::new(watch::Sender::new(false)),
-            client: OwnClient::new(
-                "ottla-console",
-                (live.started_with().node_id, server.address_between_brokers().cloned()),
-                live.started_with().listeners.inter_broker.clone(),
-                server.controller().metadata(),
-                Arc::clone(server.network()),
-                clock,
-            ),
+            clients: Arc::new(Clients::new(own, clock)),
             live,
         })
     }
@@ -164,7 +173,7 @@ impl Node {
 
     /// The sizes of all logs, at most a few seconds old.
     pub(super) async fn log_sizes(&self) -> Arc<LogSizes> {
-        let (cluster, image) = (self.cluster(), self.image());
+        let (cluster, image) = (self.own_client(), self.image());
         let ask = async move {
             let Ok(cluster) = cluster else { return LogSizes::default() };
             let live = image.brokers.values().filter(|broker| !broker.fenced);
@@ -175,7 +184,7 @@ impl Node {
 
     /// Looks for the consoles of brokers that have registered lately. Returns true if any was found.
     pub(super) async fn learn_consoles(&self) -> bool {
-        let Ok(cluster) = self.cluster() else { return false };
+        let Ok(cluster) = self.own_client() else { return false };
         self.consoles.learn(&self.image(), &cluster).await
     }
 
@@ -190,12 +199,59 @@ impl Node {
         let _ = tokio::time::timeout(KNOWN_SOON, await_image(&*self.metadata, is_known)).await;
     }
 
-    /// The client that all routes share. It asks this node's own broker first, and others if that
+    /// The client that acts as this user. It asks this node's own broker first, and others if that
     /// does not answer.
     ///
     /// # Errors
     /// No broker has registered yet.
-    pub(super) fn cluster(&self) -> Result<Arc<Cluster>, ClientFailure> {
-        self.client.cluster()
+    pub(super) fn client(&self, user: &UserRights) -> Result<Arc<Cluster>, ClientFailure> {
+        self.clients.of(user)
+    }
+
+    /// The client that acts as this node, with all rights and no quota. It is for the node's bookkeeping,
+    /// and for overviews of the whole cluster, of which a route shows only what its user may see.
+    pub(super) fn own_client(&self) -> Result<Arc<Cluster>, ClientFailure> {
+        self.clients.own()
+    }
+
+    /// Runs `requests`, which use the user's client. If they are denied, the error names the missing one
+    /// of `acls`. Those decide only while some broker cannot: it runs 0.3.0, or has no authorizer.
+    pub(super) async fn decided_by_brokers<T>(
+        &self,
+        user: &UserRights,
+        acls: &[Right],
+        requests: impl Future<Output = Result<T, ApiError>>,
+    ) -> Result<T, ApiError> {
+        if !self.image().brokers.values().all(|it| knows_forwarded_users(&it.features)) {
+            user.check(acls)?;
+        }
+        requests.await.map_err(|error| user.naming_missing(acls, error))
+    }
+
+    /// Waits for the user's throttle time, or fails if that is long.
+    pub(super) async fn within_quota(
+        &self,
+        user: &UserRights,
+        api: ApiKey,
+    ) -> Result<(), ApiError> {
+        let throttles = self.clients.throttles(user);
+        throttles.check(api)?;
+        throttles.wait(api).await;
+        Ok(())
+    }
+
+    /// Gives up `reading` once its user's fetches are throttled for long. It has a turn that others wait for.
+    pub(super) async fn read_within_quota<T>(
+        &self,
+        user: &UserRights,
+        reading: impl Future<Output = Result<T, ApiError>>,
+    ) -> Result<T, ApiError> {
+        let mut reading = std::pin::pin!(reading);
+        loop {
+            self.clients.throttles(user).check(ApiKey::Fetch)?;
+            if let Ok(read) = tokio::time::timeout(QUOTA_CHECK, &mut reading).await {
+                return read;
+            }
+        }
     }
 }

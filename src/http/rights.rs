@@ -1,5 +1,7 @@
-//! The ACLs of a request's user. The node reads and writes as itself, so the brokers check nothing for
-//! that user: a route that finds a topic or a group elsewhere than in its path has to check it here.
+//! The ACLs of a request's user, by this node's copy of the brokers' authorizer. Brokers decide on what is
+//! sent to them. Routes ask here for what no broker sees: the local metadata, records that were fetched
+//! already, and the start of a job that must not fail half-way.
+//!
 //! Whatever outlasts a moment asks [`UserRights::current`] before each step.
 
 use std::convert::Infallible;
@@ -11,17 +13,26 @@ use axum::http::request::Parts;
 
 use crate::error::ApiError;
 use ottla_node::security::Rights;
+use ottla_security::ANONYMOUS;
 use ottla_security::acl::{Acl, Operation, ResourceType};
+
+const NOT_ALLOWED: &str = "NOT_ALLOWED";
 
 /// An operation on a resource.
 pub(super) type Right = (Operation, ResourceType, String);
 
-/// A condition of a request.
-#[derive(Debug, Clone)]
-pub(super) enum Need {
-    Allowed(Right),
-    /// For what the console grants with a right on the cluster.
-    NotDenied(Right),
+/// What a client needs to do `operation` with a topic: first it has to find the leaders.
+pub(super) fn on_topic(operation: Operation, name: &str) -> [Right; 2] {
+    [operation, Operation::Describe].map(|it| (it, ResourceType::Topic, name.to_owned()))
+}
+
+/// The same for a group and its coordinator.
+pub(super) fn on_group(operation: Operation, id: &str) -> [Right; 2] {
+    [operation, Operation::Describe].map(|it| (it, ResourceType::Group, id.to_owned()))
+}
+
+pub(super) fn on_cluster(operation: Operation) -> [Right; 1] {
+    [(operation, ResourceType::Cluster, Acl::CLUSTER.to_owned())]
 }
 
 /// What the user of a request may do.
@@ -30,7 +41,7 @@ pub(super) struct UserRights {
     /// None if the cluster has no authorizer.
     rights: Option<Rights>,
     /// What must hold for as long as the request or its job lasts.
-    needs: Arc<[Need]>,
+    needs: Arc<[Right]>,
 }
 
 impl UserRights {
@@ -42,8 +53,17 @@ impl UserRights {
         self.rights.as_ref()
     }
 
+    /// Such as `User:ada`.
+    pub fn principal(&self) -> &str {
+        self.rights().map_or(ANONYMOUS, Rights::principal)
+    }
+
+    pub fn needs(&self) -> &[Right] {
+        &self.needs
+    }
+
     /// Checks `needs`, and keeps them for [`UserRights::current`].
-    pub fn with(self, needs: impl IntoIterator<Item = Need>) -> Result<UserRights, ApiError> {
+    pub fn with(self, needs: impl IntoIterator<Item = Right>) -> Result<UserRights, ApiError> {
         let needs = self.needs.iter().cloned().chain(needs).collect();
         UserRights { needs, ..self }.checked()
     }
@@ -73,13 +93,8 @@ impl UserRights {
     }
 
     /// Fails unless `needs` hold by now, whatever became of the request's other needs.
-    pub fn check(&self, needs: &[Need]) -> Result<(), ApiError> {
-        needs.iter().try_for_each(|need| match need {
-            Need::Allowed((operation, kind, name)) => self.require(*operation, *kind, name),
-            Need::NotDenied((operation, kind, name)) => {
-                self.require_not_denied(*operation, *kind, name)
-            }
-        })
+    pub fn check(&self, needs: &[Right]) -> Result<(), ApiError> {
+        needs.iter().try_for_each(|(operation, kind, name)| self.require(*operation, *kind, name))
     }
 
     /// Fails unless the ACLs allow it by now.
@@ -89,7 +104,11 @@ impl UserRights {
         resource_type: ResourceType,
         name: &str,
     ) -> Result<(), ApiError> {
-        match self.rights().is_none_or(|it| it.current().may(operation, resource_type, name)) {
+        let Some(rights) = self.rights().map(Rights::current) else { return Ok(()) };
+        // The second call logs the refusal.
+        match allows(&rights, operation, resource_type, name)
+            || rights.may(operation, resource_type, name)
+        {
             true => Ok(()),
             false => Err(forbidden(operation, resource_type, name)),
         }
@@ -99,33 +118,33 @@ impl UserRights {
         self.require(Operation::Read, ResourceType::Topic, topic)
     }
 
-    /// Fails if an ACL denies it. This is for what the console grants with Alter on the cluster.
-    pub fn require_not_denied(
-        &self,
-        operation: Operation,
-        resource_type: ResourceType,
-        name: &str,
-    ) -> Result<(), ApiError> {
-        match self.rights().is_some_and(|it| it.current().is_denied(operation, resource_type, name))
-        {
-            true => self.require(operation, resource_type, name),
-            false => Ok(()),
-        }
+    /// Turns a denial into one that names the first of `acls` that the user lacks. Kafka's errors name none.
+    pub fn naming_missing(&self, acls: &[Right], error: ApiError) -> ApiError {
+        let is_denial = error.code == NOT_ALLOWED || error.code.ends_with("_AUTHORIZATION_FAILED");
+        let Some(rights) = self.rights().filter(|_| is_denial).map(Rights::current) else {
+            return error;
+        };
+        let missing =
+            acls.iter().find(|(operation, kind, name)| !allows(&rights, *operation, *kind, name));
+        missing.map_or(error, |(operation, kind, name)| forbidden(*operation, *kind, name))
     }
+}
 
-    /// Fails if an ACL denies Create on the topic, or on the cluster unless the topic's own ACLs allow it.
-    pub fn require_create_not_denied(&self, topic: &str) -> Result<(), ApiError> {
-        let create = Operation::Create;
-        self.require_not_denied(create, ResourceType::Topic, topic)?;
-        match self.rights().is_none_or(|it| it.current().sees(create, ResourceType::Topic, topic)) {
-            true => Ok(()),
-            false => self.require_not_denied(create, ResourceType::Cluster, Acl::CLUSTER),
-        }
-    }
+/// Create on the cluster counts for every topic.
+fn allows(rights: &Rights, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+    rights.sees(operation, resource_type, name)
+        || (operation == Operation::Create && rights.sees_cluster(operation))
+}
 
-    pub fn may_create_topic(&self, topic: &str) -> bool {
-        let create = Operation::Create;
-        self.rights().is_none_or(|it| it.sees_cluster(create) || it.topic(create, topic))
+/// Admits only users with Describe on the cluster, to routes that show its inner state.
+pub(super) struct ClusterViewer;
+
+impl<S: Send + Sync> FromRequestParts<S> for ClusterViewer {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<ClusterViewer, ApiError> {
+        let Ok(rights) = UserRights::from_request_parts(parts, state).await;
+        rights.check(&on_cluster(Operation::Describe)).map(|()| ClusterViewer)
     }
 }
 
@@ -140,5 +159,5 @@ impl<S: Send + Sync> FromRequestParts<S> for UserRights {
 fn forbidden(operation: Operation, resource_type: ResourceType, name: &str) -> ApiError {
     let (operation, resource_type) = (operation.title(), resource_type.title());
     let message = format!("that takes the right {operation} on the {resource_type} {name}");
-    ApiError::new(StatusCode::FORBIDDEN, "NOT_ALLOWED", message)
+    ApiError::new(StatusCode::FORBIDDEN, NOT_ALLOWED, message)
 }

@@ -33,8 +33,6 @@ struct Document;
 
 /// Routes all requests to `node`. `names` are the host names that they may use.
 pub(super) fn router(node: Arc<Node>, names: Names) -> Router {
-    let schemas = Arc::clone(&node.schemas);
-    let authenticator = node.authenticator.clone();
     let rules = Rules { names, is_read_only: node.is_read_only() };
     let (router, document) = documented().split_for_parts();
     let document = document.to_json().unwrap_or_else(|error| {
@@ -47,14 +45,15 @@ pub(super) fn router(node: Arc<Node>, names: Names) -> Router {
     router
         .route("/openapi.json", get(described))
         .merge(assets::router())
-        .merge(registry::router(schemas))
+        .merge(registry::router(Arc::clone(&node)))
         .fallback(unknown_path)
         .method_not_allowed_fallback(wrong_method)
         .layer(from_fn_with_state(Arc::clone(&node), api::age::add_header))
         .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
         .layer(CompressionLayer::new())
         .layer(from_fn_with_state(Arc::clone(&node.memory), admission::admit))
-        .layer(from_fn_with_state(authenticator, users::admit))
+        .layer(from_fn_with_state(Arc::clone(&node), users::add_retry_after))
+        .layer(from_fn_with_state(Arc::clone(&node), users::authenticate))
         .layer(from_fn_with_state(Arc::new(rules), guard))
         .with_state(node)
 }

@@ -19,7 +19,7 @@ use crate::node::Node;
 use crate::rights::UserRights;
 use ottla_node::security::Rights;
 use ottla_node::security::http_authenticator::{HttpCredentials, SESSION};
-use ottla_security::acl::Operation;
+use ottla_security::acl::{Operation, ResourceType};
 
 /// The path of all three requests.
 pub(super) const PATH: &str = "/api/v1/session";
@@ -36,6 +36,10 @@ pub(super) struct SessionView {
     user: Option<String>,
     /// True if the user may change the cluster.
     may_change: bool,
+    /// True if the user may change some topic, group or configuration.
+    may_change_resources: bool,
+    /// True if the user has Describe on the cluster.
+    may_describe_cluster: bool,
 }
 
 /// Credentials: a username and password, or a bearer token.
@@ -54,7 +58,20 @@ fn view(rights: Option<&Rights>) -> SessionView {
     SessionView {
         user: rights.map(|rights| rights.principal().trim_start_matches("User:").to_owned()),
         may_change: rights.is_none_or(|rights| rights.sees_cluster(Operation::Alter)),
+        may_change_resources: rights.is_none_or(may_change_resources),
+        may_describe_cluster: rights.is_none_or(|rights| rights.sees_cluster(Operation::Describe)),
     }
+}
+
+/// The console hides its buttons from a user who could use none of them.
+fn may_change_resources(rights: &Rights) -> bool {
+    use Operation::{Alter, AlterConfigs, Create, Delete, Read, Write};
+    let somewhere = |kind, operations: &[Operation]| {
+        operations.iter().any(|it| rights.may_somewhere(*it, kind))
+    };
+    somewhere(ResourceType::Topic, &[Create, Write, Delete, Alter, AlterConfigs])
+        || somewhere(ResourceType::Group, &[Read, Delete])
+        || somewhere(ResourceType::Cluster, &[Create, AlterConfigs])
 }
 
 /// Shows the current user of the console.

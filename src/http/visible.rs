@@ -38,6 +38,10 @@ impl Visible {
         self.rights.as_ref().is_none_or(|it| it.sees(operation, resource_type, name))
     }
 
+    pub fn cluster(&self) -> bool {
+        self.allows(Operation::Describe, ResourceType::Cluster, Acl::CLUSTER)
+    }
+
     pub fn topic(&self, name: &str) -> bool {
         self.allows(Operation::Describe, ResourceType::Topic, name)
     }
@@ -55,6 +59,14 @@ impl Visible {
     pub fn text(&self, text: &str) -> bool {
         let denied = self.denied.get_or_init(|| self.find_denied());
         !denied.iter().any(|(pattern, name)| mentions(text, *pattern, name))
+    }
+
+    /// The same error, without the name of a `topic` that the user has not given and may not see.
+    pub fn about_topic(&self, topic: &str, error: ApiError) -> ApiError {
+        match self.topic(topic) {
+            true => error,
+            false => ApiError { message: HIDDEN.to_owned(), ..error },
+        }
     }
 
     /// The same error, with another sentence if its own cannot be shown.

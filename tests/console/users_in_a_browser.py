@@ -4,7 +4,7 @@ import os
 import pathlib
 import tempfile
 
-from launcher import cluster, running
+from launcher import cluster, ottla, running, write_properties
 from secured import plain_users
 
 [NODE] = cluster(pathlib.Path(tempfile.mkdtemp(dir=os.environ["WORK"])), 1, host="localhost")
@@ -34,6 +34,29 @@ def signs_in(one, user: str, password: str) -> None:
     one.page.keyboard.press("Enter")
 
 
+def team_works_with_its_own(window) -> None:
+    """It has no right on the cluster, and the console asks for nothing that it would be refused."""
+    login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.jaas.config": plain_users("root", {"root": "root-secret"})}
+    as_root = ["--bootstrap-server", NODE.address, "--command-config", write_properties(NODE.folder / "root.properties", login)]
+    for topic in ("shop.orders", "salaries"):
+        ottla("topics", "--create", "--topic", topic, *as_root)
+    own = ["--topic", "shop.", "--group", "shop.", "--resource-pattern-type", "prefixed"]
+    ottla("acls", "--add", "--allow-principal", "User:ada", "--operation", "All", *own, *as_root)
+    one = window()
+    one.open("")
+    signs_in(one, "ada", "ada-secret")
+    one.sees(".facts", "1 topic,")
+    assert one.page.get_by_role("link", name="Timeline", exact=True).is_hidden()
+    one.open("topics")
+    one.sees("main", "shop.orders")
+    assert "salaries" not in one.page.content()
+    one.open("topics/shop.orders")
+    one.sees(".actions", "Purge")
+    assert one.page.get_by_role("button", name="Replicas").count() == 0
+    one.troubles = [trouble for trouble in one.troubles if "401" not in trouble]
+    one.expect_no_trouble("a team's console")
+
+
 def main() -> None:
     secure()
     with running([NODE]), browser() as window:
@@ -58,6 +81,7 @@ def main() -> None:
         # The browser notes each refusal, as it should.
         one.troubles = [trouble for trouble in one.troubles if "401" not in trouble and "403" not in trouble]
         one.expect_no_trouble("the console of a closed node")
+        team_works_with_its_own(window)
 
 
 if __name__ == "__main__":

@@ -13,8 +13,10 @@ use crate::api::cluster::{BrokerView, brokers};
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::rights::{ClusterViewer, UserRights, on_cluster};
 use ottla_client::log_sizes::LogSizes;
 use ottla_metadata::Image;
+use ottla_security::acl::Operation;
 use ottla_types::{ErrorCode, NodeId};
 
 /// All brokers.
@@ -62,7 +64,7 @@ struct BrokerHolding {
     tag = "cluster",
     responses((status = 200, body = Brokers))
 )]
-pub(super) async fn list(State(node): State<Arc<Node>>) -> Json<Brokers> {
+pub(super) async fn list(State(node): State<Arc<Node>>, _: ClusterViewer) -> Json<Brokers> {
     let sizes = node.log_sizes().await;
     let image = node.image();
     let voters = node.controller.quorum().voters;
@@ -129,8 +131,11 @@ fn holdings(
 )]
 pub(super) async fn unregister(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(id): Named<i32>,
 ) -> Result<StatusCode, ApiError> {
+    // The conflicts below tell of all partitions.
+    rights.check(&on_cluster(Operation::Alter))?;
     let image = node.image();
     let broker = image.broker(NodeId(id)).ok_or_else(|| {
         ApiError::kafka(ErrorCode::BrokerIdNotRegistered, format!("there is no broker {id}"))
@@ -149,7 +154,7 @@ pub(super) async fn unregister(
         );
         return conflict("BROKER_HAS_REPLICAS", message);
     }
-    node.cluster()?.unregister_broker(NodeId(id)).await?;
+    node.client(&rights)?.unregister_broker(NodeId(id)).await?;
     node.until(|image| image.broker(NodeId(id)).is_none()).await;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -47,7 +47,7 @@ async fn mirrors(node: &Node) -> Vec<Attention> {
     if node.image().mirrors.sources.is_empty() {
         return Vec::new();
     }
-    let Ok(cluster) = node.cluster() else { return Vec::new() };
+    let Ok(cluster) = node.own_client() else { return Vec::new() };
     let Ok(status) = cluster.mirror_status().await else { return Vec::new() };
     let problems = MirrorsView::of(&status, false).problems.into_iter().filter_map(|problem| {
         let severity = match problem.kind {
@@ -69,7 +69,7 @@ async fn remote_storage(node: &Node) -> Vec<Attention> {
     if partitions.is_empty() {
         return Vec::new();
     }
-    let Ok(cluster) = node.cluster() else { return Vec::new() };
+    let Ok(cluster) = node.own_client() else { return Vec::new() };
     let logs = cluster.remote_logs(&partitions, REMOTE_PATIENCE).await.unwrap_or_default();
     let mut seen = BTreeSet::new();
     let firsts = logs.notices().filter(|(partition, _)| seen.insert(partition.topic.clone()));
@@ -81,7 +81,7 @@ async fn remote_storage(node: &Node) -> Vec<Attention> {
 }
 
 async fn voters(node: &Node) -> Vec<ReplicaState> {
-    let Ok(cluster) = node.cluster() else { return Vec::new() };
+    let Ok(cluster) = node.own_client() else { return Vec::new() };
     // Without an active controller, nothing is known about the voters. `cluster` reports that
     // problem.
     let topics =
@@ -91,7 +91,7 @@ async fn voters(node: &Node) -> Vec<ReplicaState> {
 
 /// Returns the time by the clock of each broker that tells it, to within a few seconds.
 async fn clocks(node: &Node) -> BTreeMap<NodeId, i64> {
-    let Ok(cluster) = node.cluster() else { return BTreeMap::new() };
+    let Ok(cluster) = node.own_client() else { return BTreeMap::new() };
     let brokers = tokio::time::timeout(CLOCK_PATIENCE, cluster.live_brokers()).await;
     let brokers = brokers.ok().and_then(Result::ok).unwrap_or_default();
     let requests = brokers.into_keys().map(|broker| time_of(&cluster, broker));

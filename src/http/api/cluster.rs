@@ -123,11 +123,15 @@ pub fn view(
     controller: ControllerView,
 ) -> ClusterView {
     let defaults = Arc::clone(&node.live.at(image).topic_defaults);
-    let (counts, mut attention) = examine(image, &defaults, controller, node.vitals.attention());
+    // Without Describe on the cluster it has only what Metadata would tell.
+    let own_part = (!visible.cluster()).then(|| with_visible_topics(image, visible));
+    let image = own_part.as_ref().unwrap_or(image);
+    let vitals = if visible.cluster() { node.vitals.attention() } else { Vec::new() };
+    let (counts, mut attention) = examine(image, &defaults, controller, vitals);
     attention.retain(|it| {
         it.topic.as_ref().is_none_or(|it| visible.topic(it)) && visible.text(&it.sentence)
     });
-    attention.extend(about_certificates(node));
+    attention.extend(about_certificates(node).filter(|_| visible.cluster()));
     ClusterView {
         cluster_id: image.cluster_id.as_deref().map(str::to_owned),
         node_id: node.id().0,
@@ -140,6 +144,13 @@ pub fn view(
         brokers: brokers(image, &node.consoles),
         attention,
     }
+}
+
+fn with_visible_topics(image: &Image, visible: &Visible) -> Image {
+    let topics = image.topics.iter().filter(|(name, _)| visible.topic(name));
+    let mut part = image.clone();
+    part.topics = topics.map(|(name, topic)| (name.clone(), Arc::clone(topic))).collect();
+    part
 }
 
 fn out_of_date(node: &Node) -> Option<OutOfDate> {

@@ -12,7 +12,7 @@ use utoipa::ToSchema;
 use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named};
 use crate::node::Node;
-use crate::rights::UserRights;
+use crate::rights::{UserRights, on_cluster};
 use crate::visible::Visible;
 use ottla_client::configs::{ConfigSource, DescribedConfig, Resource, ResourceType};
 use ottla_metadata::ConfigMap;
@@ -103,22 +103,23 @@ fn kind(number: i8) -> &'static str {
 /// Fetches the configuration of a topic or a broker.
 async fn configs(
     node: &Node,
+    rights: &UserRights,
     resource_type: ResourceType,
     name: &str,
 ) -> Result<Vec<ConfigView>, ApiError> {
     let resource = Resource { resource_type, name: name.to_owned() };
-    let configs = node.cluster()?.describe_config(&resource).await?;
+    let configs = node.client(rights)?.describe_config(&resource).await?;
     Ok(configs.into_iter().map(Into::into).collect())
 }
 
 /// A topic's configuration; empty for a user without DescribeConfigs on it.
 pub(super) async fn topic_configs(
     node: &Node,
-    visible: &Visible,
+    rights: &UserRights,
     name: &str,
 ) -> Result<Vec<ConfigView>, ApiError> {
-    match visible.allows(Operation::DescribeConfigs, acl::ResourceType::Topic, name) {
-        true => configs(node, ResourceType::Topic, name).await,
+    match Visible::of(rights).allows(Operation::DescribeConfigs, acl::ResourceType::Topic, name) {
+        true => configs(node, rights, ResourceType::Topic, name).await,
         false => Ok(Vec::new()),
     }
 }
@@ -149,14 +150,17 @@ pub(super) struct Changes {
 )]
 pub(super) async fn change_topic(
     State(node): State<Arc<Node>>,
-    visible: Visible,
+    rights: UserRights,
     Named(name): Named<String>,
     Body(changes): Body<Changes>,
 ) -> Result<Json<Configs>, ApiError> {
-    node.known_topic(&name)?;
     changes.check()?;
+    let acls = [(Operation::AlterConfigs, acl::ResourceType::Topic, name.clone())];
+    if node.image().topic(&name).is_none() {
+        return rights.check(&acls).and(Err(ApiError::no_topic(&name)));
+    }
     let resource = Resource { resource_type: ResourceType::Topic, name: name.clone() };
-    node.cluster()?.alter_config(&resource, &changes.set, &changes.delete).await?;
+    node.decided_by_brokers(&rights, &acls, alter(&node, &rights, &resource, &changes)).await?;
     let is_set =
         |own: &ConfigMap| changes.set.iter().all(|(key, value)| own.get(key) == Some(value));
     let is_gone = |own: &ConfigMap| !changes.delete.iter().any(|key| own.contains_key(key));
@@ -164,7 +168,7 @@ pub(super) async fn change_topic(
         image.topic(&name).is_none_or(|topic| is_set(&topic.configs) && is_gone(&topic.configs))
     })
     .await;
-    Ok(Json(Configs { configs: topic_configs(&node, &visible, &name).await? }))
+    Ok(Json(Configs { configs: topic_configs(&node, &rights, &name).await? }))
 }
 
 impl Changes {
@@ -186,11 +190,11 @@ impl Changes {
 )]
 pub(super) async fn show_broker(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(id): Named<i32>,
 ) -> Result<Json<Configs>, ApiError> {
     check_in_service(&node, id)?;
-    let configs = configs(&node, ResourceType::Broker, &id.to_string()).await?;
-    Ok(Json(Configs { configs }))
+    of_brokers(&node, &rights, &id.to_string()).await
 }
 
 /// Fails unless the broker is in service: only the broker itself can report and check its
@@ -235,8 +239,9 @@ pub(super) async fn change_broker(
 )]
 pub(super) async fn show_all_brokers(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
 ) -> Result<Json<Configs>, ApiError> {
-    Ok(Json(Configs { configs: configs(&node, ResourceType::Broker, "").await? }))
+    of_brokers(&node, &rights, "").await
 }
 
 /// Changes the dynamic cluster-wide defaults for all brokers, and shows the result.
@@ -266,14 +271,35 @@ async fn change_brokers(
     name: &str,
     changes: &Changes,
 ) -> Result<Json<Configs>, ApiError> {
-    // The response has the whole configuration.
-    rights.require_not_denied(
+    changes.check()?;
+    let resource = Resource { resource_type: ResourceType::Broker, name: name.to_owned() };
+    let acls = on_cluster(Operation::AlterConfigs);
+    node.decided_by_brokers(rights, &acls, alter(node, rights, &resource, changes)).await?;
+    match Visible::of(rights).allows(
         Operation::DescribeConfigs,
         acl::ResourceType::Cluster,
         Acl::CLUSTER,
-    )?;
-    changes.check()?;
-    let resource = Resource { resource_type: ResourceType::Broker, name: name.to_owned() };
-    node.cluster()?.alter_config(&resource, &changes.set, &changes.delete).await?;
-    Ok(Json(Configs { configs: configs(node, ResourceType::Broker, name).await? }))
+    ) {
+        true => of_brokers(node, rights, name).await,
+        false => Ok(Json(Configs { configs: Vec::new() })),
+    }
+}
+
+async fn of_brokers(
+    node: &Node,
+    rights: &UserRights,
+    name: &str,
+) -> Result<Json<Configs>, ApiError> {
+    let describing = configs(node, rights, ResourceType::Broker, name);
+    let acls = on_cluster(Operation::DescribeConfigs);
+    Ok(Json(Configs { configs: node.decided_by_brokers(rights, &acls, describing).await? }))
+}
+
+async fn alter(
+    node: &Node,
+    rights: &UserRights,
+    resource: &Resource,
+    changes: &Changes,
+) -> Result<(), ApiError> {
+    Ok(node.client(rights)?.alter_config(resource, &changes.set, &changes.delete).await?)
 }

@@ -12,8 +12,10 @@ use utoipa::ToSchema;
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::rights::{UserRights, on_topic};
 use ottla_client::consumed::ConsumedRecord;
 use ottla_client::reading::PageSize;
+use ottla_security::acl::Operation;
 use ottla_types::{Offset, TopicName, TopicPartition};
 
 /// A part of a message.
@@ -27,13 +29,15 @@ pub(super) enum MessagePart {
 /// Reads the record at an offset of a partition, if there is one.
 pub(super) async fn record_at(
     node: &Node,
+    rights: &UserRights,
     topic: &TopicName,
     (partition, offset): (i32, i64),
 ) -> Result<Option<ConsumedRecord>, ApiError> {
     let topic_partition = TopicPartition::new(topic.as_str(), partition);
     let span = Offset(offset)..Offset(offset.saturating_add(1));
     let size = PageSize { records: 1, bytes: usize::MAX };
-    let read = node.cluster()?.read_records(&topic_partition, span, size, &node.reading).await?;
+    let read =
+        node.client(rights)?.read_records(&topic_partition, span, size, &node.reading).await?;
     Ok(read.records.into_iter().next())
 }
 
@@ -55,15 +59,19 @@ pub(super) async fn record_at(
 )]
 pub(super) async fn show(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named((name, partition, offset, part)): Named<(String, i32, i64, MessagePart)>,
 ) -> Result<Response, ApiError> {
-    node.partitions(&name, Some(partition))?;
     let no_message = || {
         let message =
             format!("partition {partition} of '{name}' has no message at offset {offset}");
         ApiError::new(StatusCode::NOT_FOUND, "OFFSET_OUT_OF_RANGE", message)
     };
-    let read = record_at(&node, &TopicName::new(&name), (partition, offset)).await;
+    let reading = node.read_within_quota(&rights, async {
+        node.partitions(&rights, &name, Some(partition))?;
+        record_at(&node, &rights, &TopicName::new(&name), (partition, offset)).await
+    });
+    let read = node.decided_by_brokers(&rights, &on_topic(Operation::Read, &name), reading).await;
     let record = match read {
         Err(error) if error.code == "OFFSET_OUT_OF_RANGE" => return Err(no_message()),
         read => read?.ok_or_else(no_message)?,

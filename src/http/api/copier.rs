@@ -19,7 +19,7 @@ use futures::future::FusedFuture;
 use crate::api::copy_list::{CopyStatus, OneCopy};
 use crate::error::ApiError;
 use crate::node::Node;
-use crate::rights::{Need, UserRights};
+use crate::rights::{Right, UserRights};
 use ottla_client::configs::{Resource, ResourceType};
 use ottla_client::copying::Copying;
 use ottla_client::groups::offsets::{Committed, Offsets};
@@ -68,13 +68,9 @@ pub(super) fn trace(node: NodeId, to: &str) -> String {
     format!("ottla-copy-by-{node}-to-{to}")
 }
 
-/// What it takes to give the topic `to` its own settings, and to delete the copy's group. Create covers only
-/// the settings that a topic begins with.
-pub(super) fn needs_to_end(to: &str, group: &str) -> [Need; 2] {
-    [
-        Need::NotDenied((Operation::AlterConfigs, acl::ResourceType::Topic, to.to_owned())),
-        Need::NotDenied((Operation::Delete, acl::ResourceType::Group, group.to_owned())),
-    ]
+/// The right to give the new topic its own settings in the end.
+pub(super) fn need_to_settle(to: &str) -> [Right; 1] {
+    [(Operation::AlterConfigs, acl::ResourceType::Topic, to.to_owned())]
 }
 
 impl OneCopy {
@@ -120,16 +116,18 @@ impl OneCopy {
 
     /// Runs the copy and returns its final state; none if the node stops first.
     async fn run(&self, node: &Node, rights: &UserRights) -> Option<CopyStatus> {
-        let cluster = match node.cluster() {
-            Ok(cluster) => cluster,
-            Err(failure) => return Some(CopyStatus::Failed(failure.to_string())),
+        // The group with the progress is the node's own bookkeeping.
+        let (cluster, own) = match (node.client(rights), node.own_client()) {
+            (Ok(cluster), Ok(own)) => (cluster, own),
+            (Err(failure), _) | (_, Err(failure)) => {
+                return Some(CopyStatus::Failed(failure.to_string()));
+            }
         };
         let reading = ConsumerOptions { is_read_committed: true, ..node.reading.clone() };
         let (mut unwanted, mut stopping) =
             (self.is_unwanted.subscribe(), node.stopping.subscribe());
         let is_over = watch::Sender::new(false);
-        let mut traces =
-            std::pin::pin!(self.leave_traces(node, &cluster, is_over.subscribe()).fuse());
+        let mut traces = std::pin::pin!(self.leave_traces(node, &own, is_over.subscribe()).fuse());
         let ended = tokio::select! {
             biased;
             () = until(&mut stopping) => return None,
@@ -140,7 +138,7 @@ impl OneCopy {
             }
             copied = self.copying.run(&cluster, &reading, writing(&node.writing)) => match copied {
                 Ok(()) => CopyStatus::Done,
-                Err(failure) => CopyStatus::Failed(ApiError::from(failure).message),
+                Err(failure) => CopyStatus::Failed(rights.naming_missing(rights.needs(), failure.into()).message),
             }
         };
         // A commit that is under way could arrive after the group's deletion, and bring it back.
@@ -150,7 +148,7 @@ impl OneCopy {
         }
         let to = self.copying.copied().to.as_str();
         let group = trace(node.id(), to);
-        if let Err(error) = rights.check(&needs_to_end(to, &group)) {
+        if let Err(error) = rights.check(&need_to_settle(to)) {
             // The group stays, so that another user can end the copy like one that was cut off.
             return Some(CopyStatus::Failed(error.message));
         }
@@ -158,7 +156,7 @@ impl OneCopy {
             Some(topic) => settle(&cluster, topic.name.as_str(), &self.own_configs).await,
             None => Ok(()),
         };
-        if let Err(failure) = cluster.delete_groups(std::slice::from_ref(&group)).await {
+        if let Err(failure) = own.delete_groups(std::slice::from_ref(&group)).await {
             tracing::warn!(group, "the trace of a copy stays: {failure}");
         }
         Some(match (ended, settled) {

@@ -11,13 +11,13 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::api::copier::{needs_to_end, settle, trace, while_filled};
+use crate::api::copier::{need_to_settle, settle, trace, while_filled};
 use crate::api::copy_list::{CopyStatus, OneCopy};
 use crate::api::topic::topic_partitions;
 use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named};
 use crate::node::Node;
-use crate::rights::{Need, UserRights};
+use crate::rights::{UserRights, on_topic};
 use crate::visible::Visible;
 use ottla_client::admin::NewTopic;
 use ottla_client::copying::{Copied, Copying};
@@ -111,22 +111,18 @@ pub(super) async fn create(
     rights: UserRights,
     Body(wanted): Body<NewCopy>,
 ) -> Result<(StatusCode, Json<CopyMade>), ApiError> {
-    rights.require_not_denied(Operation::DescribeConfigs, ResourceType::Topic, &wanted.from)?;
-    rights.require_not_denied(Operation::Describe, ResourceType::Topic, &wanted.from)?;
-    rights.require_create_not_denied(&wanted.to)?;
-    let source = node.known_topic(&wanted.from)?;
-    let group = trace(node.id(), &wanted.to);
-    let of_records = [
-        Need::Allowed((Operation::Read, ResourceType::Topic, wanted.from.clone())),
-        Need::NotDenied((Operation::Write, ResourceType::Topic, wanted.to.clone())),
-        Need::NotDenied((Operation::Read, ResourceType::Group, group.clone())),
-    ];
-    let of_records = of_records.into_iter().chain(needs_to_end(&wanted.to, &group));
-    let rights = if wanted.records { rights.with(of_records)? } else { rights };
+    let mut needs = on_topic(Operation::DescribeConfigs, &wanted.from).to_vec();
+    if wanted.records {
+        needs.extend(on_topic(Operation::Read, &wanted.from));
+        needs.extend(on_topic(Operation::Write, &wanted.to));
+        needs.extend(need_to_settle(&wanted.to));
+    }
+    let rights = rights.with(needs)?;
+    let source = node.known_topic(&rights, &wanted.from)?;
     let spans = match wanted.records {
         true => {
             node.copies.check_room()?;
-            Some(spans(&node, &source).await?)
+            Some(spans(&node, &rights, &source).await?)
         }
         false => None,
     };
@@ -141,12 +137,11 @@ pub(super) async fn create(
         assignment: Vec::new(),
         configs: configs.into_iter().collect(),
     };
-    node.cluster()?.create_topic(&topic).await?;
-    node.until(|image| image.topic(&wanted.to).is_some()).await;
+    node.create_topic(&rights, &topic).await?;
     let Some(spans) = spans else {
         return Ok((StatusCode::CREATED, Json(CopyMade { name: wanted.to, copy: None })));
     };
-    let target = node.known_topic(&wanted.to)?.id;
+    let target = node.known_topic(&rights, &wanted.to)?.id;
     let copied = Copied { from: source.name.clone(), to: TopicName::new(&wanted.to), spans };
     let copy =
         OneCopy::begin(&node, rights, Copying::new(copied), target, Arc::clone(&source.configs));
@@ -157,8 +152,8 @@ pub(super) async fn create(
 type Spans = BTreeMap<PartitionId, Range<Offset>>;
 
 /// The current range of offsets in each partition of a topic.
-async fn spans(node: &Node, topic: &Topic) -> Result<Spans, ApiError> {
-    let cluster = node.cluster()?;
+async fn spans(node: &Node, rights: &UserRights, topic: &Topic) -> Result<Spans, ApiError> {
+    let cluster = node.client(rights)?;
     let partitions = topic_partitions(topic);
     let starts = cluster.log_offsets(&partitions, LogPoint::Start, true).await?;
     let ends = cluster.log_offsets(&partitions, LogPoint::End, true).await?;
@@ -218,16 +213,12 @@ pub(super) async fn show(
     visible: Visible,
     Named(to): Named<String>,
 ) -> Result<Json<CopyOfTopic>, ApiError> {
-    let topic = node.known_topic(&to)?;
+    let topic = node.known_topic(&rights, &to)?;
     let copy = match node.copies.find(&to).filter(|copy| copy.target == topic.id) {
         Some(copy) => Some(view(&node, &copy)),
         None => traced(&node, &to).await?,
     };
     let copy = copy.filter(|copy| visible.topic(&copy.from));
-    if let Some(copy) = &copy {
-        let group = trace(NodeId(copy.node_id), &to);
-        rights.require_not_denied(Operation::Describe, ResourceType::Group, &group)?;
-    }
     Ok(Json(CopyOfTopic { copy }))
 }
 
@@ -239,7 +230,7 @@ async fn traced(node: &Node, to: &str) -> Result<Option<CopyView>, ApiError> {
     if image.topic(CONSUMER_OFFSETS).is_none() {
         return Ok(None);
     }
-    let cluster = node.cluster()?;
+    let cluster = node.own_client()?;
     let groups: BTreeMap<String, NodeId> =
         image.brokers.values().map(|it| (trace(it.node_id, to), it.node_id)).collect();
     let names: Vec<String> = groups.keys().cloned().collect();
@@ -288,6 +279,7 @@ pub(super) async fn stop(
     rights: UserRights,
     Named(to): Named<String>,
 ) -> Result<StatusCode, ApiError> {
+    rights.check(&need_to_settle(&to))?;
     if let Some(copy) = node.copies.find(&to).filter(|it| it.status() == CopyStatus::Running) {
         copy.stop().await;
         return Ok(StatusCode::NO_CONTENT);
@@ -296,12 +288,13 @@ pub(super) async fn stop(
     match traced(&node, &to).await? {
         Some(copy) if copy.state == CopyState::CutOff => {
             let group = trace(NodeId(copy.node_id), &to);
-            rights.check(&needs_to_end(&to, &group))?;
-            let cluster = node.cluster()?;
             if let Some(source) = node.image().topic(&copy.from) {
-                settle(&cluster, &to, &source.configs).await?;
+                let allowed =
+                    rights.require(Operation::DescribeConfigs, ResourceType::Topic, &copy.from);
+                allowed.map_err(|error| Visible::of(&rights).about_topic(&copy.from, error))?;
+                settle(&*node.client(&rights)?, &to, &source.configs).await?;
             }
-            let outcomes = cluster.delete_groups(&[group]).await?;
+            let outcomes = node.own_client()?.delete_groups(&[group]).await?;
             outcomes.into_values().collect::<Result<(), _>>()?;
             Ok(StatusCode::NO_CONTENT)
         }

@@ -64,7 +64,10 @@ pub(super) async fn follow(
     let clusters = clusters(Arc::clone(&node), rights.clone()).map(News::Cluster);
     let events = events(Arc::clone(&node), rights.clone()).map(News::Timeline);
     let samples = samples(Arc::clone(&node)).map(News::Throughput);
-    respond(&node, rights, select(clusters, select(events, samples)))
+    let user = rights.clone();
+    let inner =
+        select(events, samples).filter(move |_| std::future::ready(Visible::of(&user).cluster()));
+    respond(&node, rights, select(clusters, inner))
 }
 
 /// The state of a stream of overviews.

@@ -7,6 +7,7 @@ use crate::api::content::record_at;
 use crate::api::message::{Data, Excerpt, Message};
 use crate::api::search_params::{Case, SearchParams, SearchPlace};
 use crate::node::Node;
+use crate::rights::UserRights;
 use ottla_types::TopicName;
 
 /// The bytes to show on each side of the match.
@@ -35,12 +36,18 @@ impl ExcerptFinder {
     }
 
     /// Adds an excerpt to the message if the match is not in the part that is shown.
-    pub async fn with_excerpt(&self, node: &Node, topic: &TopicName, found: Message) -> Message {
+    pub async fn with_excerpt(
+        &self,
+        node: &Node,
+        rights: &UserRights,
+        topic: &TopicName,
+        found: Message,
+    ) -> Message {
         if !found.is_cut() || self.is_match_shown(&found) {
             return found;
         }
         // If it was deleted meanwhile, the message keeps only its beginning.
-        let record = record_at(node, topic, (found.partition, found.offset)).await;
+        let record = record_at(node, rights, topic, (found.partition, found.offset)).await;
         let excerpt = record.ok().flatten().and_then(|record| {
             let headers = record.headers.iter().filter_map(|it| it.value.as_deref());
             let fields = [("key", record.key.as_deref()), ("value", record.value.as_deref())];

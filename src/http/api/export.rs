@@ -25,7 +25,9 @@ use crate::api::selection::{Selection, check_readable};
 use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
-use crate::rights::UserRights;
+use crate::rights::{UserRights, on_topic};
+use ottla_protocol::ApiKey;
+use ottla_security::acl::Operation;
 use ottla_types::{ErrorCode, TimestampMs, TopicName};
 
 /// A search with at most this limit is sorted by time. With a higher limit, messages are written as
@@ -151,12 +153,14 @@ pub(super) async fn export(
     Named(name): Named<String>,
     Params(params): Params<ExportParams>,
 ) -> Result<Response, ApiError> {
+    let rights = rights.with(on_topic(Operation::Read, &name))?;
+    node.within_quota(&rights, ApiKey::Fetch).await?;
     let held = (node.stream_slot()?, node.memory.scan().await?);
     let limit = params.limit.unwrap_or(usize::MAX);
     let messages = match params.is_search() {
-        true => found(&node, &name, &params.search()?, limit).await?,
+        true => found(&node, &rights, &name, &params.search()?, limit).await?,
         false => {
-            let selection = Selection::of(&node, &name, &params.page()).await?;
+            let selection = Selection::of(&node, &rights, &name, &params.page()).await?;
             selected(Arc::clone(&node), selection, limit)
         }
     };
@@ -220,11 +224,12 @@ fn selected(node: Arc<Node>, selection: Selection, limit: usize) -> Messages {
 /// Streams the first `limit` messages that a search finds, each of them whole.
 async fn found(
     node: &Arc<Node>,
+    rights: &UserRights,
     name: &str,
     params: &SearchParams,
     limit: usize,
 ) -> Result<Messages, ApiError> {
-    let mut events = begin(node, name, params, limit.max(1)).await?;
+    let mut events = begin(node, rights, name, params, limit.max(1)).await?;
     let (node, topic) = (Arc::clone(node), TopicName::new(name));
     if limit <= MOST_SORTED {
         let is_backwards = params.order.is_some();
@@ -246,10 +251,10 @@ async fn found(
             Ok(all) => futures::stream::iter(all).map(Ok).boxed(),
             Err(error) => once(async { Err(error) }).boxed(),
         });
-        return Ok(completed(node, topic, sorted.boxed()));
+        return Ok(completed(node, rights.clone(), topic, sorted.boxed()));
     }
     let found = events.filter_map(|event| async { matched(event).transpose() });
-    Ok(completed(node, topic, found.boxed()))
+    Ok(completed(node, rights.clone(), topic, found.boxed()))
 }
 
 /// A message that a search has found.
@@ -288,17 +293,18 @@ fn matched(event: SearchEvent) -> Result<Option<Found>, ApiError> {
 /// Reads messages again if they were not kept whole.
 fn completed(
     node: Arc<Node>,
+    rights: UserRights,
     topic: TopicName,
     found: BoxStream<'static, Result<Found, ApiError>>,
 ) -> Messages {
     let complete = move |found: Result<Found, ApiError>| {
-        let (node, topic) = (Arc::clone(&node), topic.clone());
+        let (node, rights, topic) = (Arc::clone(&node), rights.clone(), topic.clone());
         async move {
             let found = found?;
             if let Some(message) = found.message {
                 return Ok(vec![message]);
             }
-            let record = record_at(&node, &topic, found.place).await?;
+            let record = record_at(&node, &rights, &topic, found.place).await?;
             // It may have been deleted meanwhile.
             Ok(record.map(|record| Message::of(record, usize::MAX)).into_iter().collect())
         }

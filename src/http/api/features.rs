@@ -9,6 +9,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::node::Node;
+use crate::rights::ClusterViewer;
 use ottla_controller::{Build, QuorumInfo};
 use ottla_metadata::features::{KRAFT_VERSION, level_name, range};
 use ottla_metadata::{FeatureRange, Image};
@@ -51,7 +52,7 @@ struct Release {
     tag = "cluster",
     responses((status = 200, body = Features))
 )]
-pub(super) async fn show(State(node): State<Arc<Node>>) -> Json<Features> {
+pub(super) async fn show(State(node): State<Arc<Node>>, _: ClusterViewer) -> Json<Features> {
     let deadline = node.clock.monotonic().plus(LEADER_PATIENCE);
     let quorum = node.controller.describe_quorum(deadline).await;
     Json(view(&node.image(), &quorum.unwrap_or_else(|_| node.controller.quorum())))

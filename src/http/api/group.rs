@@ -121,7 +121,9 @@ pub(super) async fn show(
     visible: Visible,
     Named(id): Named<String>,
 ) -> Result<Json<GroupView>, ApiError> {
-    let cluster = node.cluster()?;
+    // The rebalances and the lag over time are the cluster's own records of the group.
+    rights.require(Operation::Describe, ResourceType::Group, &id)?;
+    let (cluster, own) = (node.client(&rights)?, node.own_client()?);
     let described = cluster.describe_groups(std::slice::from_ref(&id)).await?;
     let unknown =
         || ApiError::kafka(ErrorCode::GroupIdNotFound, format!("there is no group '{id}'"));
@@ -147,7 +149,7 @@ pub(super) async fn show(
             None => return queue(&cluster, &visible, &id).await.map(Json).ok_or_else(unknown),
         },
     };
-    let mut committed = cluster.committed_offsets(&id).await?;
+    let mut committed = own.committed_offsets(&id).await?;
     let sees_all = committed.keys().all(|partition| visible.topic(&partition.topic));
     committed.retain(|partition, _| visible.topic(&partition.topic));
     for member in &mut group.members {
@@ -159,8 +161,8 @@ pub(super) async fn show(
     let wanted = ActivityWanted { groups: vec![id.clone()], ..Default::default() };
     let (ends, remembered, activity) = tokio::join!(
         cluster.log_offsets_now(&partitions, LogPoint::End, PATIENCE),
-        rebalances(&cluster, &id, &node.reading),
-        cluster.activity(&wanted),
+        rebalances(&own, &id, &node.reading),
+        own.activity(&wanted),
     );
     let lags = activity?.lags.remove(&id).filter(|_| sees_all).unwrap_or_default();
     let lag_over_time = lags.iter().map(|at| LagAt { at_ms: at.at_ms, lag: at.records }).collect();

@@ -15,11 +15,13 @@ use crate::api::topic::topic_partitions;
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::rights::{UserRights, on_group};
 use crate::visible::Visible;
 use ottla_client::groups::listing::{ListedGroup, STREAMS};
 use ottla_client::groups::offsets::Offsets;
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::{ClientFailure, Cluster};
+use ottla_security::acl::Operation;
 use ottla_types::{Offset, TopicPartition};
 
 /// The longest wait for the lags. The list is shown without them if they take longer.
@@ -65,7 +67,7 @@ pub(super) async fn list(
     State(node): State<Arc<Node>>,
     visible: Visible,
 ) -> Result<Json<Groups>, ApiError> {
-    let cluster = node.cluster()?;
+    let cluster = node.own_client()?;
     let mut listed = cluster.list_committing_groups().await?;
     listed.retain(|group| visible.group(&group.group_id));
     let ids: Vec<String> = listed.iter().map(|group| group.group_id.clone()).collect();
@@ -160,11 +162,12 @@ struct Reader {
 )]
 pub(super) async fn of_topic(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     visible: Visible,
     Named(name): Named<String>,
 ) -> Result<Json<Readers>, ApiError> {
-    let selected = topic_partitions(&*node.known_topic(&name)?);
-    let cluster = node.cluster()?;
+    let selected = topic_partitions(&*node.known_topic(&rights, &name)?);
+    let cluster = node.own_client()?;
     let mut listed = cluster.list_committing_groups().await?;
     listed.retain(|group| visible.group(&group.group_id));
     let ids: Vec<String> = listed.iter().map(|group| group.group_id.clone()).collect();
@@ -208,11 +211,16 @@ pub(super) async fn of_topic(
 )]
 pub(super) async fn delete(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(id): Named<String>,
 ) -> Result<StatusCode, ApiError> {
-    let deleted = node.cluster()?.delete_groups(std::slice::from_ref(&id)).await?;
-    deleted.into_values().collect::<Result<(), _>>()?;
-    Ok(StatusCode::NO_CONTENT)
+    let acls = on_group(Operation::Delete, &id);
+    let deleting = async {
+        let deleted = node.client(&rights)?.delete_groups(std::slice::from_ref(&id)).await?;
+        deleted.into_values().collect::<Result<(), _>>()?;
+        Ok(StatusCode::NO_CONTENT)
+    };
+    node.decided_by_brokers(&rights, &acls, deleting).await
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use utoipa::ToSchema;
 
 use crate::error::{ApiError, Refused};
 use crate::node::Node;
+use crate::rights::{ClusterViewer, UserRights};
 use ottla_protocol::messages::describe_log_dirs::DescribeLogDirsResult;
 use ottla_types::ErrorCode;
 
@@ -53,8 +54,12 @@ struct Directory {
     tag = "cluster",
     responses((status = 200, body = LogDirs), (status = "default", body = Refused))
 )]
-pub(super) async fn show(State(node): State<Arc<Node>>) -> Result<Json<LogDirs>, ApiError> {
-    let cluster = node.cluster()?;
+pub(super) async fn show(
+    State(node): State<Arc<Node>>,
+    _: ClusterViewer,
+    rights: UserRights,
+) -> Result<Json<LogDirs>, ApiError> {
+    let cluster = node.client(&rights)?;
     let brokers = cluster.live_brokers().await?;
     let requests = brokers.into_keys().map(|broker| {
         let cluster = &cluster;

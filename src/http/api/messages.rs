@@ -18,10 +18,13 @@ use crate::api::topic::topic_partitions;
 use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named, Params};
 use crate::node::Node;
+use crate::rights::{UserRights, on_topic};
 use ottla_client::Cluster;
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::producer::{Producer, ProducerRecord};
+use ottla_protocol::ApiKey;
 use ottla_record::Header;
+use ottla_security::acl::Operation;
 use ottla_types::{ErrorCode, Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
 
 const DEFAULT_LIMIT: usize = 50;
@@ -223,14 +226,26 @@ fn merge(mut parts: Parts, limit: Amount, is_backwards: bool) -> Page {
 )]
 pub(super) async fn read(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(name): Named<String>,
     Params(params): Params<PageParams>,
 ) -> Result<Json<Page>, ApiError> {
+    // Of an empty topic nothing is fetched, so no broker would refuse it.
+    rights.require_read(&name)?;
+    node.read_within_quota(&rights, page(&node, &rights, &name, &params)).await.map(Json)
+}
+
+async fn page(
+    node: &Node,
+    rights: &UserRights,
+    name: &str,
+    params: &PageParams,
+) -> Result<Page, ApiError> {
     let is_backwards = params.is_backwards()?;
     let limit = params.limit.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT);
-    let cluster = node.cluster()?;
-    let partitions = node.partitions(&name, params.partition)?;
-    let (spans, unreadable) = spans(&cluster, partitions, &params, is_backwards).await?;
+    let cluster = node.client(rights)?;
+    let partitions = node.partitions(rights, name, params.partition)?;
+    let (spans, unreadable) = spans(&cluster, partitions, params, is_backwards).await?;
     let is_alone = limit == 1 && spans.len() == 1;
     let limit = Amount { messages: limit, record_bytes: usize::MAX, memory_bytes: MAX_PAGE_BYTES };
     let reader = &PageReader {
@@ -259,17 +274,18 @@ pub(super) async fn read(
     let now = node.clock.wall();
     page.messages =
         page.messages.into_iter().map(|it| it.decoded(&mut schemas).with_delay(now)).collect();
-    Ok(Json(Page { unreadable, ..page }))
+    Ok(Page { unreadable, ..page })
 }
 
 impl Node {
     /// Returns all partitions of a topic, or only the given one.
     pub(super) fn partitions(
         &self,
+        rights: &UserRights,
         topic: &str,
         only: Option<i32>,
     ) -> Result<BTreeSet<TopicPartition>, ApiError> {
-        let mut selected = topic_partitions(&*self.known_topic(topic)?);
+        let mut selected = topic_partitions(&*self.known_topic(rights, topic)?);
         if let Some(partition) = only {
             selected.retain(|it| it.partition.0 == partition);
             if selected.is_empty() {
@@ -320,10 +336,22 @@ pub(super) struct Written {
 )]
 pub(super) async fn write(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(name): Named<String>,
     Body(message): Body<NewMessage>,
 ) -> Result<Json<Written>, ApiError> {
-    node.partitions(&name, message.partition)?;
+    let producing = produce(&node, &rights, &name, message);
+    node.decided_by_brokers(&rights, &on_topic(Operation::Write, &name), producing).await
+}
+
+async fn produce(
+    node: &Node,
+    rights: &UserRights,
+    name: &str,
+    message: NewMessage,
+) -> Result<Json<Written>, ApiError> {
+    node.partitions(rights, name, message.partition)?;
+    node.within_quota(rights, ApiKey::Produce).await?;
     let bytes = |data: Option<Data>| data.map(Data::read).transpose();
     let headers = message.headers.into_iter();
     let headers = headers.map(|(key, value)| Ok(Header { key: key.into(), value: bytes(value)? }));
@@ -343,10 +371,10 @@ pub(super) async fn write(
         let _ = sender.lock().take().map(|sender| sender.send(delivery));
     };
     // The client's metadata may be old: a deleted topic may have had the same name.
-    let cluster = node.cluster()?;
-    cluster.refresh(Some(&[TopicName::new(&name)]), false).await?;
+    let cluster = node.client(rights)?;
+    cluster.refresh(Some(&[TopicName::new(name)]), false).await?;
     let mut producer = Producer::new(cluster, node.writing.clone(), Box::new(sink));
-    producer.send(&TopicName::new(&name), record).await?;
+    producer.send(&TopicName::new(name), record).await?;
     producer.close().await;
     let delivery = delivery.await.map_err(|_| {
         ApiError::kafka(ErrorCode::UnknownServerError, "nobody told what became of the message")

@@ -12,11 +12,12 @@ use crate::api::topic::topic_partitions;
 use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named};
 use crate::node::Node;
-use crate::rights::UserRights;
+use crate::rights::{UserRights, on_group, on_topic};
+use crate::visible::Visible;
 use ottla_client::groups::offsets::{Committed, Offsets};
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::{ClientFailure, Cluster};
-use ottla_security::acl::{Operation, ResourceType};
+use ottla_security::acl::Operation;
 use ottla_types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
 /// An offset reset for a group.
@@ -86,27 +87,36 @@ pub(super) async fn reset(
     rights: UserRights,
     Body(reset): Body<Reset>,
 ) -> Result<Json<ResetOffsets>, ApiError> {
-    let cluster = node.cluster()?;
+    let operation = if reset.dry_run { Operation::Describe } else { Operation::Read };
+    let mut acls = on_group(operation, &id).to_vec();
+    acls.extend(reset.topic.iter().flat_map(|topic| on_topic(operation, topic)));
+    node.decided_by_brokers(&rights, &acls, carry_out(&node, &rights, id, &reset)).await
+}
+
+async fn carry_out(
+    node: &Node,
+    rights: &UserRights,
+    id: String,
+    reset: &Reset,
+) -> Result<Json<ResetOffsets>, ApiError> {
+    let cluster = node.client(rights)?;
     let mut committed = match cluster.committed_offsets(&id).await {
         Err(failure) if failure.code() == Some(ErrorCode::GroupIdNotFound) => Offsets::new(),
         outcome => outcome?,
     };
+    let visible = Visible::of(rights);
+    committed.retain(|partition, _| visible.topic(&partition.topic));
     let streams = cluster.find_streams_group(&id, false).await?;
     if let (Some(group), None) = (&streams, &reset.topic) {
         // What comes again in the input is written to the repartition topics again.
         let internal = group.topology.internal_topics();
         committed.retain(|partition, _| !internal.contains(partition.topic.as_str()));
     }
-    let partitions = scope(&node, &reset, &committed)?;
-    for partition in &partitions {
-        rights.require_not_denied(
-            Operation::Read,
-            ResourceType::Topic,
-            partition.topic.as_str(),
-        )?;
-    }
+    let partitions = scope(node, rights, reset, &committed)?;
     let after = plan(&cluster, &partitions, &committed, reset.to).await?;
     if !reset.dry_run {
+        // The coordinator would commit the allowed topics, and leave the group half reset.
+        partitions.iter().try_for_each(|it| rights.require_read(&it.topic))?;
         match &streams {
             Some(group) => check_inactive(&id, group.members.len())?,
             None => check_inactive(&id, consumer_count(&cluster, &id).await?)?,
@@ -128,6 +138,7 @@ pub(super) async fn reset(
 /// The partitions to reset.
 fn scope(
     node: &Node,
+    rights: &UserRights,
     reset: &Reset,
     committed: &Offsets,
 ) -> Result<BTreeSet<TopicPartition>, ApiError> {
@@ -140,7 +151,7 @@ fn scope(
             (None, false) => Ok(committed.keys().cloned().collect()),
         };
     };
-    let all = topic_partitions(&*node.known_topic(topic)?);
+    let all = topic_partitions(&*node.known_topic(rights, topic)?);
     let Some(wanted) = &reset.partitions else { return Ok(all) };
     let is_there = |number: &i32| all.contains(&TopicPartition::new(topic.as_str(), *number));
     if let Some(missing) = wanted.iter().find(|number| !is_there(number)) {

@@ -13,6 +13,7 @@ use utoipa::{IntoParams, ToSchema};
 use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
+use crate::rights::{ClusterViewer, UserRights};
 use crate::visible::{HIDDEN, Visible};
 use ottla_client::log_sizes::LogSizes;
 use ottla_config::BalanceMode;
@@ -103,6 +104,7 @@ pub(super) struct Replicas {
 )]
 pub(super) async fn balance(
     State(node): State<Arc<Node>>,
+    _: ClusterViewer,
     visible: Visible,
 ) -> Result<Json<PlanView>, ApiError> {
     if node.live.current().balance.chosen == Some(BalanceMode::Off) {
@@ -127,6 +129,7 @@ pub(super) async fn balance(
 )]
 pub(super) async fn without_broker(
     State(node): State<Arc<Node>>,
+    _: ClusterViewer,
     visible: Visible,
     Named(id): Named<i32>,
     Params(Leaving { successor }): Params<Leaving>,
@@ -144,11 +147,13 @@ pub(super) async fn without_broker(
 )]
 pub(super) async fn of_topic(
     State(node): State<Arc<Node>>,
+    _: ClusterViewer,
+    rights: UserRights,
     visible: Visible,
     Named(name): Named<String>,
     Params(Replicas { replicas }): Params<Replicas>,
 ) -> Result<Json<PlanView>, ApiError> {
-    let topics = BTreeSet::from([node.known_topic(&name)?.name.clone()]);
+    let topics = BTreeSet::from([node.known_topic(&rights, &name)?.name.clone()]);
     plan(&node, &visible, move |layout, _| resized(layout, &topics, usize::from(replicas))).await
 }
 

@@ -12,6 +12,7 @@ use crate::api::topic::topic_partitions;
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::rights::UserRights;
 use crate::visible::Visible;
 use ottla_client::transactions::Producers;
 use ottla_types::ProducerId;
@@ -51,19 +52,20 @@ struct Producer {
 )]
 pub(super) async fn of_topic(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     visible: Visible,
     Named(name): Named<String>,
 ) -> Result<Json<ProducerList>, ApiError> {
-    let partitions = topic_partitions(&*node.known_topic(&name)?);
-    let cluster = node.cluster()?;
-    let described = cluster.describe_producers(&partitions, None).await?;
+    rights.require_read(&name)?;
+    let partitions = topic_partitions(&*node.known_topic(&rights, &name)?);
+    let described = node.client(&rights)?.describe_producers(&partitions, None).await?;
     let ids: BTreeSet<i64> =
         described.values().flatten().flatten().map(|producer| producer.producer_id).collect();
     let ids: Vec<ProducerId> = ids.into_iter().map(ProducerId).collect();
     // No ids would ask for the transactions of all producers.
     let listed = match ids.is_empty() {
         true => Vec::new(),
-        false => cluster.list_transactions(&ids, None, None).await?,
+        false => node.own_client()?.list_transactions(&ids, None, None).await?,
     };
     let names = listed
         .into_iter()

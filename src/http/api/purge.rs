@@ -12,7 +12,9 @@ use utoipa::ToSchema;
 use crate::error::{ApiError, ErrorDetail, Refused};
 use crate::extract::{Body, Named};
 use crate::node::Node;
+use crate::rights::{UserRights, on_topic};
 use ottla_client::ClientFailure;
+use ottla_security::acl::Operation;
 use ottla_types::{ErrorCode, Offset, TopicPartition};
 
 /// The protocol's value for the end of the committed records.
@@ -57,27 +59,38 @@ struct PurgedPartition {
 )]
 pub(super) async fn purge(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(name): Named<String>,
     Body(purge): Body<Purge>,
 ) -> Result<Json<Purged>, ApiError> {
+    let deleting = delete_records(&node, &rights, &name, purge);
+    node.decided_by_brokers(&rights, &on_topic(Operation::Delete, &name), deleting).await
+}
+
+async fn delete_records(
+    node: &Node,
+    rights: &UserRights,
+    name: &str,
+    purge: Purge,
+) -> Result<Json<Purged>, ApiError> {
     let offsets = match purge.partitions {
-        None => all(&node, &name, None)?,
+        None => all(node, rights, name, None)?,
         Some(partitions) if partitions.is_empty() => {
             return Err(ApiError::invalid("say which partitions, or null for all"));
         }
         Some(partitions) => {
             let mut chosen = BTreeMap::new();
             for partition in partitions {
-                chosen.extend(all(&node, &name, Some(partition))?);
+                chosen.extend(all(node, rights, name, Some(partition))?);
             }
             chosen
         }
     };
-    let outcomes = node.cluster()?.delete_records(&offsets).await?;
+    let outcomes = node.client(rights)?.delete_records(&offsets).await?;
     let mut partitions = Vec::new();
     let mut last_error = None;
     for (topic_partition, outcome) in outcomes {
-        let outcome = outcome.map_err(|failure| refusal(&name, failure));
+        let outcome = outcome.map_err(|failure| refusal(name, failure));
         let error = outcome.as_ref().err().cloned();
         partitions.push(PurgedPartition {
             partition: topic_partition.partition.0,
@@ -95,10 +108,11 @@ pub(super) async fn purge(
 
 fn all(
     node: &Node,
+    rights: &UserRights,
     topic: &str,
     only: Option<i32>,
 ) -> Result<BTreeMap<TopicPartition, Offset>, ApiError> {
-    let partitions = node.partitions(topic, only)?;
+    let partitions = node.partitions(rights, topic, only)?;
     Ok(partitions.into_iter().map(|partition| (partition, UP_TO_THE_END)).collect())
 }
 

@@ -9,6 +9,7 @@ use utoipa::ToSchema;
 
 use crate::error::{ApiError, Refused};
 use crate::node::Node;
+use crate::rights::{ClusterViewer, UserRights};
 use ottla_protocol::messages::describe_quorum::ReplicaState;
 
 /// The metadata quorum as its leader sees it.
@@ -42,8 +43,12 @@ struct Member {
     tag = "cluster",
     responses((status = 200, body = Quorum), (status = "default", body = Refused))
 )]
-pub(super) async fn show(State(node): State<Arc<Node>>) -> Result<Json<Quorum>, ApiError> {
-    let response = node.cluster()?.describe_quorum().await?;
+pub(super) async fn show(
+    State(node): State<Arc<Node>>,
+    _: ClusterViewer,
+    rights: UserRights,
+) -> Result<Json<Quorum>, ApiError> {
+    let response = node.client(&rights)?.describe_quorum().await?;
     let quorum = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
     let quorum = quorum.unwrap_or_default();
     let end = quorum.current_voters.iter().map(|voter| voter.log_end_offset).max().unwrap_or(-1);

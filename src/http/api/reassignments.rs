@@ -15,7 +15,7 @@ use crate::api::plans::{Move, check_idle, refusal};
 use crate::error::{ApiError, ErrorDetail, Refused};
 use crate::extract::Body;
 use crate::node::Node;
-use crate::rights::UserRights;
+use crate::rights::{ClusterViewer, UserRights, on_cluster};
 use crate::visible::Visible;
 use ottla_client::ClientFailure;
 use ottla_client::log_sizes::LogSizes;
@@ -74,7 +74,11 @@ struct Moving {
     tag = "moves",
     responses((status = 200, body = Reassignments))
 )]
-pub(super) async fn show(State(node): State<Arc<Node>>, visible: Visible) -> Json<Reassignments> {
+pub(super) async fn show(
+    State(node): State<Arc<Node>>,
+    _: ClusterViewer,
+    visible: Visible,
+) -> Json<Reassignments> {
     let sizes = node.log_sizes().await;
     let image = node.image();
     let layout = Layout::of(&image);
@@ -207,13 +211,15 @@ pub(super) async fn begin(
     rights: UserRights,
     Body(wanted): Body<Wanted>,
 ) -> Result<(StatusCode, Json<Outcome>), ApiError> {
+    // The plan is checked against all partitions, and its limit is set before the moves begin.
+    rights.check(&on_cluster(Operation::Alter))?;
     if wanted.throttle.is_some_and(|rate| rate < 1) {
         return Err(ApiError::invalid("the limit is at least 1 byte per second"));
     }
     if wanted.throttle.is_some() {
         check_limiting(&rights, wanted.moves.iter().map(|one| &one.topic))?;
     }
-    let outcome = to_the_end(async move { carry_out(&node, &wanted).await }).await?;
+    let outcome = to_the_end(async move { carry_out(&node, &rights, &wanted).await }).await?;
     Ok((StatusCode::ACCEPTED, Json(outcome)))
 }
 
@@ -226,17 +232,21 @@ async fn to_the_end<T: Send + 'static>(
     })
 }
 
-async fn carry_out(node: &Arc<Node>, wanted: &Wanted) -> Result<Outcome, ApiError> {
+async fn carry_out(
+    node: &Arc<Node>,
+    rights: &UserRights,
+    wanted: &Wanted,
+) -> Result<Outcome, ApiError> {
     let _turn = node.moving.lock().await;
     let sizes = node.log_sizes().await;
     let layout = Layout::of(&node.image());
     let new = checked(&layout, &wanted.moves)?;
     let cost = cost(&layout, &sizes.largest(), &new);
     cost.check_disks(|broker| sizes.usable_bytes(broker)).map_err(refusal)?;
-    let cluster = node.cluster()?;
+    let cluster = node.client(rights)?;
     if let Some(rate) = wanted.throttle {
         let topics = new.keys().map(|name| name.topic.as_str().to_owned()).collect();
-        end_limit_later(node, topics);
+        end_limit_later(node, rights.clone(), topics);
         cluster.limit_copying(&new, rate).await?;
     }
     let moves = new.iter().map(|(name, to)| (name.clone(), Some(to.clone()))).collect();
@@ -318,9 +328,11 @@ pub(super) struct NewLimit {
 )]
 pub(super) async fn change_limit(
     State(node): State<Arc<Node>>,
+    _: ClusterViewer,
     rights: UserRights,
     Body(NewLimit { throttle }): Body<NewLimit>,
 ) -> Result<StatusCode, ApiError> {
+    rights.check(&on_cluster(Operation::AlterConfigs))?;
     to_the_end(async move { limit_to(&node, &rights, throttle).await }).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -335,7 +347,7 @@ async fn limit_to(
     let Some(rate) = throttle else {
         let topics = limited_topics(&image);
         check_limiting(rights, &topics)?;
-        free(node, topics).await?;
+        free(node, rights, topics).await?;
         node.until(|image| limit(image).is_none()).await;
         return Ok(());
     };
@@ -349,8 +361,8 @@ async fn limit_to(
         return Err(nothing_moves());
     }
     check_limiting(rights, &topics)?;
-    end_limit_later(node, topics);
-    node.cluster()?.limit_copying(&NewReplicas::new(), rate).await?;
+    end_limit_later(node, rights.clone(), topics);
+    node.client(rights)?.limit_copying(&NewReplicas::new(), rate).await?;
     node.until(|image| limit(image) == Some(rate)).await;
     Ok(())
 }
@@ -360,7 +372,7 @@ fn check_limiting<'a>(
     rights: &UserRights,
     topics: impl IntoIterator<Item = &'a String>,
 ) -> Result<(), ApiError> {
-    let check = |kind, name: &str| rights.require_not_denied(Operation::AlterConfigs, kind, name);
+    let check = |kind, name: &str| rights.require(Operation::AlterConfigs, kind, name);
     for topic in topics {
         check(ResourceType::Topic, topic).map_err(|error| Visible::of(rights).error(error))?;
     }
@@ -379,18 +391,22 @@ fn nothing_moves() -> ApiError {
     params(("X-Ottla-Console" = String, Header)),
     responses((status = 200, body = Outcome), (status = "default", body = Refused))
 )]
-pub(super) async fn cancel(State(node): State<Arc<Node>>) -> Result<Json<Outcome>, ApiError> {
-    to_the_end(async move { take_back(&node).await }).await.map(Json)
+pub(super) async fn cancel(
+    State(node): State<Arc<Node>>,
+    rights: UserRights,
+) -> Result<Json<Outcome>, ApiError> {
+    rights.check(&on_cluster(Operation::Alter))?;
+    to_the_end(async move { take_back(&node, &rights).await }).await.map(Json)
 }
 
-async fn take_back(node: &Node) -> Result<Outcome, ApiError> {
+async fn take_back(node: &Node, rights: &UserRights) -> Result<Outcome, ApiError> {
     let _turn = node.moving.lock().await;
     let layout = Layout::of(&node.image());
     let back: BTreeMap<_, _> = layout.reassigned().map(|(name, _)| (name.clone(), None)).collect();
     if back.is_empty() {
         return Err(nothing_moves());
     }
-    let mut refused = node.cluster()?.reassign(&back, true).await?;
+    let mut refused = node.client(rights)?.reassign(&back, true).await?;
     // Those were completed just before.
     refused.retain(|_, why| why.code() != Some(ErrorCode::NoReassignmentInProgress));
     let is_idle = |image: &Image, name| image.partition(name).is_none_or(|it| !it.is_reassigned());
@@ -401,7 +417,7 @@ async fn take_back(node: &Node) -> Result<Outcome, ApiError> {
 
 /// Takes the limit away once no partition is getting other replicas. If this node stops before, the limit stays,
 /// and `show` tells it.
-fn end_limit_later(node: &Arc<Node>, topics: BTreeSet<String>) {
+fn end_limit_later(node: &Arc<Node>, rights: UserRights, topics: BTreeSet<String>) {
     let node = Arc::clone(node);
     // Not joined: the task ends with the last move, or with the node.
     tokio::spawn(async move {
@@ -411,7 +427,7 @@ fn end_limit_later(node: &Arc<Node>, topics: BTreeSet<String>) {
             // Whoever begins something has this until the metadata shows it.
             let turn = node.moving.lock().await;
             if !node.image().partitions().any(|(_, _, partition)| partition.is_reassigned()) {
-                if let Err(failure) = free(&node, topics).await {
+                if let Err(failure) = free(&node, &rights, topics).await {
                     tracing::warn!("the limit for copying replicas stays: {}", failure.message);
                 }
                 return;
@@ -427,8 +443,8 @@ fn end_limit_later(node: &Arc<Node>, topics: BTreeSet<String>) {
 }
 
 /// Takes the limits away from all brokers in service, and from these topics.
-async fn free(node: &Node, topics: BTreeSet<String>) -> Result<(), ApiError> {
-    let cluster = node.cluster()?;
+async fn free(node: &Node, rights: &UserRights, topics: BTreeSet<String>) -> Result<(), ApiError> {
+    let cluster = node.client(rights)?;
     let brokers = cluster.live_brokers().await?;
     cluster.free_brokers(brokers.into_keys()).await?;
     cluster.free_topics(topics.iter().map(String::as_str)).await?;

@@ -11,7 +11,9 @@ use utoipa::ToSchema;
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::rights::UserRights;
 use crate::visible::Visible;
+use ottla_protocol::own::SCHEMAS;
 use ottla_schema::layout::laid_out;
 use ottla_schema::registry::{Deleted, Page, Registry, SchemaVersion, Version};
 use ottla_schema::{Parsed, Roles};
@@ -60,10 +62,12 @@ struct SchemaView {
 )]
 pub(super) async fn of_topic(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     visible: Visible,
     Named(name): Named<String>,
 ) -> Result<Json<TopicSchemas>, ApiError> {
-    node.known_topic(&name)?;
+    rights.require_read(SCHEMAS)?;
+    node.known_topic(&rights, &name)?;
     let registry = node.schemas.view();
     let beginning = registry.subjects(Some(&format!("{name}-")), Deleted::Hidden, Page::default());
     let subjects = beginning

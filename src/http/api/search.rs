@@ -20,13 +20,15 @@ use crate::api::search_params::{Case, Order, SearchParams, SearchPlace};
 use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
-use crate::rights::UserRights;
+use crate::rights::{UserRights, on_topic};
 use crate::stream::{StreamEvent, respond};
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::{ClientFailure, Cluster};
+use ottla_protocol::ApiKey;
 use ottla_protocol::own::search_records::{
     SearchRecordsField, SearchRecordsMatch, SearchRecordsRequest, SearchRecordsResponse,
 };
+use ottla_security::acl::Operation;
 use ottla_types::{Offset, TimestampMs, TopicName};
 
 const DEFAULT_LIMIT: usize = 100;
@@ -111,20 +113,23 @@ pub(super) async fn search(
     Named(name): Named<String>,
     Params(params): Params<SearchParams>,
 ) -> Result<Response, ApiError> {
+    let rights = rights.with(on_topic(Operation::Read, &name))?;
+    node.within_quota(&rights, ApiKey::Fetch).await?;
     let limit = params.limit.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT);
     let reservation = node.memory.scan().await?;
-    let events = begin(&node, &name, &params, limit).await?;
+    let events = begin(&node, &rights, &name, &params, limit).await?;
     let finder = Arc::new(ExcerptFinder::new(&params));
-    let (reader, topic) = (Arc::clone(&node), TopicName::new(&name));
+    let (reader, user, topic) = (Arc::clone(&node), rights.clone(), TopicName::new(&name));
     // One after the other, because the client reads them no faster.
     let events = events.then(move |event| {
         // Held until the stream ends.
         let _held = &reservation;
         let (node, topic, finder) = (Arc::clone(&reader), topic.clone(), Arc::clone(&finder));
+        let user = user.clone();
         async move {
             match event {
                 SearchEvent::Match(found) => {
-                    let found = finder.with_excerpt(&node, &topic, found).await;
+                    let found = finder.with_excerpt(&node, &user, &topic, found).await;
                     let found = found.with_delay(node.clock.wall());
                     SearchEvent::Match(found.decoded(&mut node.schemas.reader()))
                 }
@@ -138,6 +143,7 @@ pub(super) async fn search(
 /// Starts a search for at most `limit` messages.
 pub(super) async fn begin(
     node: &Node,
+    rights: &UserRights,
     name: &str,
     params: &SearchParams,
     limit: usize,
@@ -149,8 +155,8 @@ pub(super) async fn begin(
     if has_path && matches!(params.place, Some(SearchPlace::Key | SearchPlace::Header)) {
         return Err(ApiError::invalid("a json_path leads into values: leave 'in' out"));
     }
-    let cluster = node.cluster()?;
-    let partitions = node.partitions(name, params.partition)?;
+    let cluster = node.client(rights)?;
+    let partitions = node.partitions(rights, name, params.partition)?;
     let starts = cluster.log_offsets(&partitions, LogPoint::Start, false).await?;
     let ends = cluster.log_offsets(&partitions, LogPoint::End, false).await?;
     let young = match params.from_ms {
@@ -161,7 +167,7 @@ pub(super) async fn begin(
         None => None,
     };
     let sizes = node.log_sizes().await;
-    let topic = node.known_topic(name)?;
+    let topic = node.known_topic(rights, name)?;
     let unreadable = partitions.iter().filter(|it| !starts.contains_key(it));
     let unreadable = unreadable.map(|it| it.partition.0).collect();
     let mut total_bytes = 0;

@@ -12,6 +12,7 @@ use crate::api::messages::{PageParams, Spans, spans};
 use crate::api::page_reader::{Amount, PARTITIONS_AT_ONCE, PageReader, Part};
 use crate::error::ApiError;
 use crate::node::Node;
+use crate::rights::UserRights;
 use ottla_client::Cluster;
 use ottla_types::{ErrorCode, TopicPartition};
 
@@ -38,10 +39,15 @@ pub(super) struct Selection {
 
 impl Selection {
     /// Selects the messages that match `params` now. Messages written later are not included.
-    pub async fn of(node: &Node, topic: &str, params: &PageParams) -> Result<Selection, ApiError> {
+    pub async fn of(
+        node: &Node,
+        rights: &UserRights,
+        topic: &str,
+        params: &PageParams,
+    ) -> Result<Selection, ApiError> {
         let is_backwards = params.is_backwards()?;
-        let cluster = node.cluster()?;
-        let partitions = node.partitions(topic, params.partition)?;
+        let cluster = node.client(rights)?;
+        let partitions = node.partitions(rights, topic, params.partition)?;
         let (left, unreadable) = spans(&cluster, partitions, params, is_backwards).await?;
         check_readable(&unreadable)?;
         let (ready, postponed) = (BTreeMap::new(), BTreeMap::new());

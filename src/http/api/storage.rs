@@ -12,6 +12,7 @@ use crate::api::topic::topic_partitions;
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::rights::UserRights;
 use ottla_client::remote_logs::RemoteLogs;
 use ottla_protocol::own::describe_remote_logs::{DescribedRemoteLog, StoreUsage};
 use ottla_topic_config::is_tiered;
@@ -96,11 +97,12 @@ struct BrokerStore {
 )]
 pub(super) async fn of_topic(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(name): Named<String>,
 ) -> Result<Json<StorageView>, ApiError> {
-    let topic = node.known_topic(&name)?;
+    let topic = node.known_topic(&rights, &name)?;
     let tiered = is_tiered(&topic.configs);
-    let logs = node.cluster()?.remote_logs(&topic_partitions(&topic), PATIENCE).await?;
+    let logs = node.client(&rights)?.remote_logs(&topic_partitions(&topic), PATIENCE).await?;
     Ok(Json(view(tiered, &logs)))
 }
 

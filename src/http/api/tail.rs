@@ -12,10 +12,12 @@ use crate::api::message::{MAX_SHOWN_BYTES, Message};
 use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
-use crate::rights::UserRights;
+use crate::rights::{UserRights, on_topic};
 use crate::stream::{StreamEvent, respond};
 use ottla_client::consumer::{Consumer, Start};
 use ottla_client::log_offsets::LogPoint;
+use ottla_protocol::ApiKey;
+use ottla_security::acl::Operation;
 
 /// The selection of messages.
 #[derive(Debug, Deserialize, IntoParams)]
@@ -63,8 +65,10 @@ pub(super) async fn follow(
     Params(params): Params<TailParams>,
     rights: UserRights,
 ) -> Result<Response, ApiError> {
-    let partitions = node.partitions(&name, params.partition)?;
-    let cluster = node.cluster()?;
+    let rights = rights.with(on_topic(Operation::Read, &name))?;
+    node.within_quota(&rights, ApiKey::Fetch).await?;
+    let partitions = node.partitions(&rights, &name, params.partition)?;
+    let cluster = node.client(&rights)?;
     let ends = cluster.log_offsets(&partitions, LogPoint::End, false).await?;
     let from_now = ends.into_iter().map(|(partition, end)| (partition, Start::At(end))).collect();
     let consumer = Consumer::start(cluster, node.reading.clone(), from_now).await?;

@@ -11,6 +11,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::node::Node;
+use crate::rights::ClusterViewer;
 use ottla_client::activity::{ActivityWanted, ClusterActivity};
 use ottla_protocol::own::describe_activity::ActivitySample;
 use ottla_types::{Bandwidth, TopicPartition};
@@ -49,7 +50,7 @@ impl Node {
     /// The average traffic of partitions; empty if the brokers did not answer.
     pub(super) async fn bandwidth(&self) -> BTreeMap<TopicPartition, Bandwidth> {
         let request = async {
-            let cluster = self.cluster().ok()?;
+            let cluster = self.own_client().ok()?;
             tokio::time::timeout(PATIENCE, cluster.bandwidth()).await.ok()?.ok()
         };
         request.await.unwrap_or_default()
@@ -58,7 +59,7 @@ impl Node {
     /// The brokers' recent activity; empty if they did not answer.
     pub(super) async fn activity(&self) -> Arc<ClusterActivity> {
         let wanted = ActivityWanted { with_topics: true, ..Default::default() };
-        let cluster = self.cluster();
+        let cluster = self.own_client();
         let request = async move {
             let cluster = cluster.ok()?;
             tokio::time::timeout(PATIENCE, cluster.activity(&wanted)).await.ok()?.ok()
@@ -74,7 +75,7 @@ impl Node {
     tag = "cluster",
     responses((status = 200, body = Throughput))
 )]
-pub(super) async fn show(State(node): State<Arc<Node>>) -> Json<Throughput> {
+pub(super) async fn show(State(node): State<Arc<Node>>, _: ClusterViewer) -> Json<Throughput> {
     let activity = node.activity().await;
     Json(Throughput {
         interval_ms: activity.interval_ms,

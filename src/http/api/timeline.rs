@@ -12,7 +12,7 @@ use utoipa::{IntoParams, ToSchema};
 use crate::error::Refused;
 use crate::extract::Params;
 use crate::node::Node;
-use crate::rights::UserRights;
+use crate::rights::{ClusterViewer, UserRights};
 use crate::visible::Visible;
 use ottla_metadata::timeline::{Event, TimelineQuery};
 use ottla_security::acl::Operation;
@@ -95,6 +95,7 @@ impl EventView {
 )]
 pub(super) async fn show(
     State(node): State<Arc<Node>>,
+    _: ClusterViewer,
     visible: Visible,
     Params(params): Params<TimelineParams>,
 ) -> Json<Timeline> {

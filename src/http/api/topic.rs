@@ -14,9 +14,11 @@ use crate::api::configs::{ConfigView, topic_configs};
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::rights::UserRights;
 use crate::visible::Visible;
 use ottla_client::log_offsets::LogPoint;
 use ottla_metadata::{Image, Partition, Topic};
+use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::{NodeId, Offset, PartitionId, TopicPartition};
 
 /// The longest wait for leaders to report offsets. The rest is shown without them if they take
@@ -64,7 +66,13 @@ struct PartitionView {
 
 impl Node {
     /// Finds a topic, or fails if it does not exist.
-    pub(super) fn known_topic(&self, name: &str) -> Result<Arc<Topic>, ApiError> {
+    pub(super) fn known_topic(
+        &self,
+        rights: &UserRights,
+        name: &str,
+    ) -> Result<Arc<Topic>, ApiError> {
+        // First, so that a hidden topic looks the same whether it exists or not.
+        rights.require(Operation::Describe, ResourceType::Topic, name)?;
         self.image().topic(name).cloned().ok_or_else(|| ApiError::no_topic(name))
     }
 }
@@ -89,37 +97,44 @@ pub(super) fn topic_partitions(topic: &Topic) -> BTreeSet<TopicPartition> {
 )]
 pub(super) async fn show(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     visible: Visible,
     Named(name): Named<String>,
 ) -> Result<Json<TopicView>, ApiError> {
-    let topic = node.known_topic(&name)?;
-    let cluster = node.cluster()?;
+    let topic = node.known_topic(&rights, &name)?;
+    let cluster = node.client(&rights)?;
     let all = topic_partitions(&topic);
     let (starts, ends, sizes, configs) = tokio::join!(
         cluster.log_offsets_now(&all, LogPoint::Start, PATIENCE),
         cluster.log_offsets_now(&all, LogPoint::End, PATIENCE),
         node.log_sizes(),
-        topic_configs(&node, &visible, &name),
+        topic_configs(&node, &rights, &name),
     );
     let image = node.image();
     let partitions = topic.partitions.iter().map(|(&index, partition)| {
         let size = partition.leader.and_then(|leader| sizes.log(leader, &topic.name, index));
-        partition_view(&image, (&topic, index, partition), [&starts, &ends], size)
+        partition_view(
+            &image,
+            (&topic, index, partition),
+            [&starts, &ends],
+            size.filter(|_| visible.cluster()),
+        )
     });
     Ok(Json(TopicView {
         topic_id: topic.id.to_string(),
         internal: topic.is_internal(),
-        mirrored_from: mirrored_from(&image, &topic),
+        mirrored_from: mirrored_from(&image, &topic, &visible),
         partitions: partitions.collect(),
         configs: configs?,
         name,
     }))
 }
 
-fn mirrored_from(image: &Image, topic: &Topic) -> Option<String> {
+fn mirrored_from(image: &Image, topic: &Topic, visible: &Visible) -> Option<String> {
     let mirrored = image.mirrors.topics.get(&topic.id).filter(|it| it.is_read_only())?;
     let mirror = image.mirrors.sources.get(&mirrored.source_cluster_id)?;
-    Some(mirror.connection.bootstrap_servers.clone())
+    let servers = mirror.connection.bootstrap_servers.as_str();
+    Some(if visible.cluster() { servers } else { "another cluster" }.to_owned())
 }
 
 fn partition_view(

@@ -13,9 +13,10 @@ use crate::api::cluster::count;
 use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named};
 use crate::node::Node;
-use crate::rights::UserRights;
+use crate::rights::{UserRights, on_topic};
 use crate::visible::Visible;
 use ottla_client::admin::NewTopic;
+use ottla_security::acl::{Operation, ResourceType};
 
 /// All topics.
 #[derive(Debug, Serialize, ToSchema)]
@@ -53,9 +54,10 @@ struct TopicSummary {
 pub(super) async fn list(State(node): State<Arc<Node>>, visible: Visible) -> Json<Topics> {
     let activity = node.activity().await;
     let image = node.image();
+    let has_sizes = activity.silent.is_empty() && visible.cluster();
     let topics = image.topics.values().filter(|topic| visible.topic(&topic.name)).map(|topic| {
         let counts = count(topic, 0);
-        let reported = activity.topics.get(&topic.name).filter(|_| activity.silent.is_empty());
+        let reported = activity.topics.get(&topic.name).filter(|_| has_sizes);
         TopicSummary {
             name: topic.name.as_str().to_owned(),
             internal: topic.is_internal(),
@@ -108,7 +110,6 @@ pub(super) async fn create(
     rights: UserRights,
     Body(wanted): Body<NewTopicBody>,
 ) -> Result<(StatusCode, Json<Made>), ApiError> {
-    rights.require_create_not_denied(&wanted.name)?;
     let topic = NewTopic {
         name: wanted.name,
         partitions: wanted.partitions,
@@ -116,9 +117,23 @@ pub(super) async fn create(
         assignment: Vec::new(),
         configs: wanted.configs.into_iter().collect(),
     };
-    node.cluster()?.create_topic(&topic).await?;
-    node.until(|image| image.topic(&topic.name).is_some()).await;
+    node.create_topic(&rights, &topic).await?;
     Ok((StatusCode::CREATED, Json(Made { name: topic.name })))
+}
+
+impl Node {
+    /// Creates a topic, and waits until this node knows it.
+    pub(super) async fn create_topic(
+        &self,
+        rights: &UserRights,
+        topic: &NewTopic,
+    ) -> Result<(), ApiError> {
+        let acls = [(Operation::Create, ResourceType::Topic, topic.name.clone())];
+        let creating = async { Ok(self.client(rights)?.create_topic(topic).await?) };
+        self.decided_by_brokers(rights, &acls, creating).await?;
+        self.until(|image| image.topic(&topic.name).is_some()).await;
+        Ok(())
+    }
 }
 
 /// Deletes a topic with all its messages.
@@ -134,12 +149,17 @@ pub(super) async fn create(
 )]
 pub(super) async fn delete(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(name): Named<String>,
 ) -> Result<StatusCode, ApiError> {
-    let topic = node.known_topic(&name)?;
-    node.cluster()?.delete_topics(&[name]).await?;
-    node.until(|image| image.topic_by_id(topic.id).is_none()).await;
-    Ok(StatusCode::NO_CONTENT)
+    let acls = on_topic(Operation::Delete, &name);
+    let deleting = async {
+        let topic = node.known_topic(&rights, &name)?;
+        node.client(&rights)?.delete_topics(&[name]).await?;
+        node.until(|image| image.topic_by_id(topic.id).is_none()).await;
+        Ok(StatusCode::NO_CONTENT)
+    };
+    node.decided_by_brokers(&rights, &acls, deleting).await
 }
 
 /// The new partition count of a topic.
@@ -164,12 +184,17 @@ pub(super) struct Growth {
 )]
 pub(super) async fn add_partitions(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(name): Named<String>,
     Body(growth): Body<Growth>,
 ) -> Result<StatusCode, ApiError> {
-    node.known_topic(&name)?;
-    node.cluster()?.create_partitions(&name, growth.total, &[]).await?;
-    let total = usize::try_from(growth.total).unwrap_or(0);
-    node.until(|image| image.topic(&name).is_none_or(|it| it.partitions.len() >= total)).await;
-    Ok(StatusCode::NO_CONTENT)
+    let acls = on_topic(Operation::Alter, &name);
+    let growing = async {
+        node.known_topic(&rights, &name)?;
+        node.client(&rights)?.create_partitions(&name, growth.total, &[]).await?;
+        let total = usize::try_from(growth.total).unwrap_or(0);
+        node.until(|image| image.topic(&name).is_none_or(|it| it.partitions.len() >= total)).await;
+        Ok(StatusCode::NO_CONTENT)
+    };
+    node.decided_by_brokers(&rights, &acls, growing).await
 }

@@ -12,6 +12,7 @@ use crate::api::topic::topic_partitions;
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::rights::UserRights;
 use crate::visible::Visible;
 use ottla_client::transactions::OpenTransaction;
 use ottla_client::waiting;
@@ -49,11 +50,14 @@ struct Waiting {
 )]
 pub(super) async fn of_topic(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     visible: Visible,
     Named(name): Named<String>,
 ) -> Result<Json<OpenTransactions>, ApiError> {
-    let partitions = topic_partitions(&*node.known_topic(&name)?);
-    let open = node.cluster()?.holding_back(&partitions).await?;
+    rights.require_read(&name)?;
+    let partitions = topic_partitions(&*node.known_topic(&rights, &name)?);
+    // To the user's own client a transaction with a hidden id would seem to hang.
+    let open = node.own_client()?.holding_back(&partitions).await?;
     let now = node.clock.wall();
     let transactions = open.iter().map(|transaction| waiting(transaction, &visible, now)).collect();
     Ok(Json(OpenTransactions { transactions }))
@@ -87,7 +91,7 @@ pub(super) async fn interruptions(
     State(node): State<Arc<Node>>,
     visible: Visible,
 ) -> Result<Json<Interruptions>, ApiError> {
-    let known = node.cluster()?.interruptions(None).await?.into_iter().rev();
+    let known = node.own_client()?.interruptions(None).await?.into_iter().rev();
     let known = known.filter(|it| visible.transaction(&it.id) && visible.text(&it.sentence));
     let interruptions = known.map(|it| Interruption {
         transactional_id: it.id,

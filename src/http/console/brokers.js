@@ -5,7 +5,7 @@ import { ask, field, select } from './dialog.js';
 import { draw, h } from './dom.js';
 import { bytes, plural } from './format.js';
 import { fresh } from './fresh.js';
-import { canChange } from './live.js';
+import { canChangeCluster } from './live.js';
 import { progress, propose } from './moving.js';
 import { badge, command, copy, problem } from './notices.js';
 import { figure, table } from './table.js';
@@ -25,7 +25,7 @@ export function brokers(signal) {
     type: 'button', disabled: isMoving, 'aria-label': `${text} broker ${broker.node_id}`, onclick: () => then(broker, known, again),
   }, text);
   const choices = (broker) => {
-    if (!canChange()) return null;
+    if (!canChangeCluster()) return null;
     if (broker.replicas) return [act('Decommission', broker, decommission), act('Replace', broker, replace)];
     return broker.state === 'fenced' && act('Remove', broker, unregister);
   };
@@ -44,7 +44,7 @@ export function brokers(signal) {
     ],
   });
   const show = () => {
-    draw(actions, canChange() && [
+    draw(actions, canChangeCluster() && [
       h('button', { type: 'button', disabled: isMoving, onclick: () => balance(again) }, 'Balance'),
       h('button', { type: 'button', onclick: () => join(known) }, 'Add a broker'),
     ]);
@@ -100,7 +100,7 @@ function closed({ node_id: node, state: is, leaving, is_cordoned: isCordoned }, 
 }
 
 function open(node, again) {
-  return canChange() && h('button', {
+  return canChangeCluster() && h('button', {
     type: 'button',
     onclick: ({ currentTarget: button }) => cordon(node, null).then(again, (error) => button.after(problem(error))),
   }, 'End the cordon');

@@ -38,8 +38,11 @@ function connection(connected, error = null) {
   tell('connection', connected);
 }
 
-/** Whether the console may change something. */
-export const canChange = () => !now.cluster?.read_only && me.may_change;
+/** Whether the console may change some topics, groups or configurations. The brokers decide which. */
+export const canChange = () => !now.cluster?.read_only && me.may_change_resources;
+
+/** Whether it may change brokers, replicas and mirrors. */
+export const canChangeCluster = () => !now.cluster?.read_only && me.may_change;
 
 async function look(signal) {
   const cluster = await get(['cluster'], {}, signal).catch(() => null);

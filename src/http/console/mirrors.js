@@ -5,7 +5,7 @@ import { ask } from './dialog.js';
 import { draw, h } from './dom.js';
 import { count, lasting, plural } from './format.js';
 import { fresh } from './fresh.js';
-import { canChange } from './live.js';
+import { canChangeCluster } from './live.js';
 import { badge, command, empty } from './notices.js';
 import { promote } from './promotion.js';
 import { link } from './router.js';
@@ -35,7 +35,7 @@ export function show(main, _place, signal) {
       const waiting = mirrors.topics.filter((topic) => topic.state !== 'promoted');
       const known = mirrors.sources.flatMap((source) => source.groups.map((group) => ({ ...group, source: source.cluster_id })));
       const left = mirrors.sources.flatMap((source) => source.not_taken_along);
-      draw(actions, canChange() && waiting.length > 0
+      draw(actions, canChangeCluster() && waiting.length > 0
         && h('button.primary', { type: 'button', onclick: () => promote(null, again) }, 'Promote all'));
       draw(summary,
         mirrors.sources.length + mirrors.topics.length === 0 && nothing(),
@@ -63,7 +63,7 @@ function about(source, waiting, done) {
     source.promotion_given_up && h('div.notice.warn', null, h('span', null, `The last promotion was given up: ${source.promotion_given_up}`)),
     isDone && h('div.notice.calm', { role: 'status' },
       h('span', null, 'No topic waits for its promotion. Stop the mirror once all consumers have moved.'),
-      canChange() && h('button', { type: 'button', onclick: () => stop(source, done) }, 'Stop the mirror')));
+      canChangeCluster() && h('button', { type: 'button', onclick: () => stop(source, done) }, 'Stop the mirror')));
 }
 
 const some = (names) => (names.length > 5 ? `${names.slice(0, 5).join(', ')} and ${count(names.length - 5)} more` : names.join(', '));
@@ -89,7 +89,7 @@ function topicTable(signal, promoteOne) {
       figure('Time behind', '7.5rem', (topic) => topic.behind_ms, { class: 'roomy', format: behind }),
       {
         name: 'Action', width: '6rem', class: 'roomy',
-        cell: (topic) => canChange() && topic.state !== 'promoted' && h('button.quiet', {
+        cell: (topic) => canChangeCluster() && topic.state !== 'promoted' && h('button.quiet', {
           type: 'button', 'aria-label': `Promote ${topic.name}`, onclick: () => promoteOne(topic.name),
         }, 'Promote'),
       },

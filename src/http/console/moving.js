@@ -6,7 +6,7 @@ import { ask, field } from './dialog.js';
 import { draw, h, soon } from './dom.js';
 import { bytes, count, lasting, plural } from './format.js';
 import { fresh } from './fresh.js';
-import { canChange } from './live.js';
+import { canChangeCluster } from './live.js';
 import { problem } from './notices.js';
 import { figure, table } from './table.js';
 
@@ -171,7 +171,7 @@ function underWay(now, again) {
       done > 0 && `, ${count(done)} already have them`, `. ${remaining(now)} `,
       throttle != null && `Each broker copies at most ${bytes(throttle)}/s. `,
       away.length > 0 && h('b.bad', null, `Broker ${away.join(', ')} should get some, and is out of service: start it, or cancel. `)),
-    canChange() && [
+    canChangeCluster() && [
       h('button', { type: 'button', onclick: () => changeLimit(now, again) }, 'Change the limit'),
       h('button', { type: 'button', onclick: () => cancel(now, again) }, 'Cancel'),
     ]);
@@ -197,7 +197,7 @@ function leftOver({ throttle }, again) {
   };
   return h('div.notice.warn', { key: 'left-over' },
     h('span', null, `Nothing is moving, but copying is still limited to ${bytes(throttle)}/s for each broker. `),
-    canChange() && h('button', { type: 'button', onclick: free }, 'Take the limit away'));
+    canChangeCluster() && h('button', { type: 'button', onclick: free }, 'Take the limit away'));
 }
 
 function changeLimit({ throttle }, done) {

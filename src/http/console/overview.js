@@ -7,6 +7,7 @@ import { fresh } from './fresh.js';
 import { now, on } from './live.js';
 import { badge, noTopics } from './notices.js';
 import { link } from './router.js';
+import { me } from './session.js';
 import { linked, story } from './story.js';
 import { figure, table } from './table.js';
 
@@ -19,6 +20,23 @@ export function show(main, _place, signal) {
   const head = h('div');
   const health = h('section.health', { 'aria-label': 'Partitions' });
   const brokers = brokerTable(signal);
+  main.append(alert, head, health, brokers.element);
+
+  const look = (cluster) => {
+    draw(head, heading(cluster));
+    draw(health, partitions(cluster));
+    const controller = cluster.controller.node_id;
+    brokers.set(cluster.brokers.map((broker) => ({ ...broker, isController: broker.node_id === controller })));
+  };
+  on('cluster', look, signal);
+  on('connection', () => now.cluster && look(now.cluster), signal);
+  if (now.cluster) look(now.cluster);
+  else fresh(['cluster'], { signal, alert, events: [], show: look });
+  if (me.may_describe_cluster) activity(main, signal);
+}
+
+/** The traffic and the last events of the whole cluster. */
+function activity(main, signal) {
   const traffic = chart({
     label: 'Throughput', signal, format: (value) => `${bytes(value)}/s`,
     lines: [
@@ -33,21 +51,9 @@ export function show(main, _place, signal) {
   const recent = h('ol.story');
   const silent = h('div');
   const unheard = h('div');
-  main.append(alert, head, health, brokers.element,
-    unheard, h('div.charts', null, traffic.element, records.element),
+  main.append(unheard, h('div.charts', null, traffic.element, records.element),
     h('section', null, h('h2', null, 'What happened last'), silent, recent,
       h('p', null, h('a', { href: '#/timeline' }, 'The whole timeline'))));
-
-  const look = (cluster) => {
-    draw(head, heading(cluster));
-    draw(health, partitions(cluster));
-    const controller = cluster.controller.node_id;
-    brokers.set(cluster.brokers.map((broker) => ({ ...broker, isController: broker.node_id === controller })));
-  };
-  on('cluster', look, signal);
-  on('connection', () => now.cluster && look(now.cluster), signal);
-  if (now.cluster) look(now.cluster);
-  else fresh(['cluster'], { signal, alert, events: [], show: look });
 
   let samples = [];
   const plot = () => {

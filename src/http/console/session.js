@@ -3,7 +3,7 @@
 import { get, remove } from './api.js';
 
 /** `user` is null where nobody signs in. */
-export const me = { user: null, may_change: true };
+export const me = { user: null, may_change: true, may_change_resources: true, may_describe_cluster: true };
 
 export function know(session) {
   Object.assign(me, session);

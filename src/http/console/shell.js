@@ -50,7 +50,7 @@ function connection() {
       others.map((broker) => [' ', h('a', { href: there(broker) }, `Open at node ${broker.node_id}`)]));
   } else {
     draw(byId('connection'), connected
-      ? ['live', cluster && ` · node ${cluster.node_id}`, !live.canChange() && ' · read-only']
+      ? ['live', cluster && ` · node ${cluster.node_id}`, !live.canChange() && !live.canChangeCluster() && ' · read-only']
       : 'connecting');
   }
 }
@@ -84,6 +84,9 @@ const tell = soon(() => {
 function user() {
   byId('leave').hidden = !me.user;
   byId('leave').textContent = `Log out ${me.user}`;
+  for (const section of ['cluster', 'mirrors', 'timeline']) {
+    document.querySelector(`nav a[href="#/${section}"]`).hidden = !me.may_describe_cluster;
+  }
 }
 
 /** Puts everything in motion that outlives a page. `known` resolves once the node knows who this is. */
@@ -103,6 +106,6 @@ export function dress(known) {
   live.on('cluster', outdated);
   live.on('timeline', latest);
   known.then(user);
-  known.then(() => get(['timeline'], { limit: 1 }))
+  known.then(() => (me.may_describe_cluster ? get(['timeline'], { limit: 1 }) : { events: [] }))
     .then(({ events }) => live.now.latest ?? latest(events[0]), () => {});
 }

@@ -7,7 +7,7 @@ import { ask, field } from './dialog.js';
 import { draw, h } from './dom.js';
 import { bytes, count, plural } from './format.js';
 import { fresh } from './fresh.js';
-import { canChange } from './live.js';
+import { canChange, canChangeCluster } from './live.js';
 import { messages } from './messages.js';
 import { propose } from './moving.js';
 import { empty } from './notices.js';
@@ -17,6 +17,7 @@ import { purge } from './purge.js';
 import { readers } from './readers.js';
 import { go, link } from './router.js';
 import { schemas } from './schemas.js';
+import { me } from './session.js';
 import { storage } from './storage.js';
 import { events } from './timeline.js';
 import { create } from './topics.js';
@@ -37,6 +38,7 @@ export function show(main, { path: [, name, tab = ''], query }, signal) {
       }, text)));
   const storageTab = tabs.children[Object.keys(TABS).indexOf('storage')];
   storageTab.hidden = tab !== 'storage';
+  tabs.children[Object.keys(TABS).indexOf('events')].hidden = !me.may_describe_cluster;
   const copied = h('div');
   const moving = h('div');
   main.append(
@@ -81,12 +83,14 @@ export function show(main, { path: [, name, tab = ''], query }, signal) {
       storageTab.hidden = tab !== 'storage' && !isTiered(topic);
       draw(facts, summary(topic));
       draw(moving, mirrored(topic), underWay(topic));
-      draw(actions, canChange() && !topic.internal && [
-        !topic.mirrored_from && h('button', { type: 'button', onclick: () => grow(topic, again) }, 'Add partitions'),
-        h('button', { type: 'button', onclick: () => replicate(topic, again) }, 'Replicas'),
-        h('button', { type: 'button', onclick: () => copy(topic) }, 'Copy'),
-        h('button.danger', { type: 'button', onclick: () => purge(topic, renew) }, 'Purge'),
-        h('button.danger', { type: 'button', onclick: () => drop(name) }, 'Delete'),
+      draw(actions, !topic.internal && [
+        canChange() && !topic.mirrored_from && h('button', { type: 'button', onclick: () => grow(topic, again) }, 'Add partitions'),
+        canChangeCluster() && h('button', { type: 'button', onclick: () => replicate(topic, again) }, 'Replicas'),
+        canChange() && [
+          h('button', { type: 'button', onclick: () => copy(topic) }, 'Copy'),
+          h('button.danger', { type: 'button', onclick: () => purge(topic, renew) }, 'Purge'),
+          h('button.danger', { type: 'button', onclick: () => drop(name) }, 'Delete'),
+        ],
       ]);
       if (!part) {
         part = parts[tab in parts ? tab : ''](AbortSignal.any([signal, there.signal]));

@@ -104,7 +104,7 @@ pub(crate) async fn admit(
 type Uploaded = Mutex<Option<Result<(Upload, Reservation), ApiError>>>;
 
 /// Returns a body that ends once there is memory to parse it. The route still limits its length.
-/// The client decides when that is, so the body fails unless the request would still be admitted then.
+/// The client decides when that is, so the body fails unless its user is still authenticated then.
 fn upload(body: Body, memory: &Arc<Memory>, rights: UserRights, uploaded: Arc<Uploaded>) -> Body {
     let start = Some((Upload::whole(body, Arc::clone(memory)), rights, uploaded));
     let chunks = stream::unfold(start, |state| async {

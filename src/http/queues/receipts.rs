@@ -109,13 +109,17 @@ impl Receipts {
 
     /// Ends a receipt. A released record may have a new one already, which stays.
     pub fn remove(&mut self, receipt: &Receipt) {
-        if self.holder(receipt).is_some() {
+        if self.has(receipt) {
             self.0.remove(&receipt.record());
         }
     }
 
     pub fn remove_expired(&mut self, now: Monotonic) {
         self.0.retain(|_, holder| holder.locked_until > now);
+    }
+
+    pub fn has(&self, receipt: &Receipt) -> bool {
+        self.holder(receipt).is_some()
     }
 
     pub fn count(&self) -> usize {

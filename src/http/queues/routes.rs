@@ -21,8 +21,10 @@ use crate::rest::error::RestError;
 use crate::rest::extract::{InPath, InQuery, RestBody, whole};
 use crate::rest::media::Format;
 use crate::rest::schemas::SchemaReader;
-use crate::rights::UserRights;
+use crate::rights::{UserRights, on_group, on_topic};
 use ottla_client::shares::consumer::Acknowledgement;
+use ottla_protocol::ApiKey;
+use ottla_security::acl::Operation;
 
 /// The most records in a response, and the most receipts in a request.
 const MAX_RECORDS: usize = 500;
@@ -103,6 +105,7 @@ pub(super) async fn fetch(
     base: BaseUrl,
     request: Request,
 ) -> Result<Response, RestError> {
+    let rights = as_member(rights, &group, &topic)?;
     let body = whole(request, &()).await;
     if !body.is_ok_and(|body| matches!(body.trim_ascii(), b"" | b"{}")) {
         let message = "a fetch has no body: give its parameters in the URL, as in ?max_records=10";
@@ -110,9 +113,10 @@ pub(super) async fn fetch(
     }
     let (limits, mut converter) = (params.limits()?, params.converter(&node)?);
     check_queue(&node, &topic)?;
-    let session =
-        node.queues.open((&group, &topic), (node.id(), node.cluster()?, &node.reading))?;
-    let user = user(&rights);
+    node.within_quota(&rights, ApiKey::ShareFetch).await?;
+    let cluster = node.clients.shared_by(&rights)?;
+    let session = node.queues.open((&group, &topic), (node.id(), cluster, &node.reading))?;
+    let user: Arc<str> = rights.principal().into();
     // The response is counted from the moment at which it is returned.
     let (delivery, written) = Delivery::new(node.memory.responses.charge(0));
     let mut fetched = session.fetch(&user, limits, written).await?.into_iter();
@@ -154,9 +158,10 @@ fn check_queue(node: &Node, topic: &str) -> Result<(), RestError> {
     image.topic(topic).map(drop).ok_or_else(|| RestError::no_topic(topic))
 }
 
-/// Without access rules all clients are the same user.
-fn user(rights: &UserRights) -> Arc<str> {
-    rights.rights().map_or_else(Arc::default, |rights| rights.principal().into())
+/// A session may have fetched its records before this request came, so no broker would see the request.
+fn as_member(rights: UserRights, group: &str, topic: &str) -> Result<UserRights, RestError> {
+    Ok(rights
+        .with([on_group(Operation::Read, group), on_topic(Operation::Read, topic)].concat())?)
 }
 
 fn unwritable(error: serde_json::Error) -> RestError {
@@ -232,17 +237,24 @@ pub(super) async fn settle(
     rights: UserRights,
     body: Result<RestBody<Option<ReceiptList>>, RestError>,
 ) -> Result<Response, RestError> {
+    let rights = as_member(rights, &group, &topic)?;
     let texts = receipts_in(body)?;
     if matches!(settlement, Settlement::Renew) {
         check_renewal(&node, &group)?;
     }
     let read: Vec<_> = texts.iter().map(|text| Receipt::read(text, node.id())).collect();
     let receipts: Vec<Receipt> = read.iter().flatten().copied().collect();
-    let user = user(&rights);
-    let outcomes = match node.queues.find(&group, &topic) {
-        Some(session) => session.settle(&user, &receipts, settlement.acknowledgement()).await,
-        None => Vec::new(),
-    };
+    let mut outcomes = vec![Err(stale()); receipts.len()];
+    for session in node.queues.holding((&group, &topic), &receipts) {
+        let settled =
+            session.settle(rights.principal(), &receipts, settlement.acknowledgement()).await;
+        // To all sessions but its own a receipt is stale.
+        for (outcome, settled) in outcomes.iter_mut().zip(settled) {
+            if settled != Err(stale()) {
+                *outcome = settled;
+            }
+        }
+    }
     let (mut outcomes, mut succeeded, mut failed) = (outcomes.into_iter(), 0, Vec::new());
     for (receipt, read) in texts.into_iter().zip(read) {
         match read.and_then(|_| outcomes.next().unwrap_or_else(|| Err(stale()))) {

@@ -1,4 +1,4 @@
-//! One member of a share group, for all clients that fetch one topic from this node.
+//! One member of a share group, for all clients of one user that fetch one topic from this node.
 //!
 //! The group gives it partitions, which other members may not have. So it leaves the group soon after its
 //! last client has gone.
@@ -120,6 +120,12 @@ impl Session {
         }
         state.requests += 1;
         Some(InUse(Arc::clone(self)))
+    }
+
+    /// True if it has handed out one of these receipts.
+    pub fn holds_any(&self, receipts: &[Receipt]) -> bool {
+        let state = self.state.lock();
+        receipts.iter().any(|receipt| state.receipts.has(receipt))
     }
 
     pub fn is_over(&self) -> bool {

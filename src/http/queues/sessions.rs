@@ -1,12 +1,12 @@
-//! The sessions of this node. The first fetch for a group and a topic begins one.
+//! The sessions of this node. A user's first fetch for a group and a topic begins one.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
+use crate::queues::receipts::Receipt;
 use crate::queues::session::{InUse, Session};
 use crate::rest::error::RestError;
 use ottla_client::Cluster;
@@ -43,16 +43,32 @@ impl Default for Sessions {
 
 #[derive(Debug, Default)]
 struct Running {
-    /// By group and topic.
-    sessions: BTreeMap<(String, String), Arc<Session>>,
+    sessions: Vec<Member>,
     /// Also of the sessions that are still leaving their groups.
     tasks: JoinSet<()>,
 }
 
+#[derive(Debug)]
+struct Member {
+    group: String,
+    topic: String,
+    /// Its user's client.
+    cluster: Arc<Cluster>,
+    session: Arc<Session>,
+}
+
+impl Running {
+    fn of<'a>(&'a self, (group, topic): (&'a str, &'a str)) -> impl Iterator<Item = &'a Member> {
+        self.sessions.iter().filter(move |it| it.group == group && it.topic == topic)
+    }
+}
+
 impl Sessions {
-    /// Finds the session of a group and a topic.
-    pub(super) fn find(&self, group: &str, topic: &str) -> Option<InUse> {
-        self.running.lock().sessions.get(&(group.to_owned(), topic.to_owned()))?.enter()
+    /// Returns the sessions of a group and a topic that have handed out some of these receipts.
+    pub(super) fn holding(&self, queue: (&str, &str), receipts: &[Receipt]) -> Vec<InUse> {
+        let running = self.running.lock();
+        let holders = running.of(queue).filter(|it| it.session.holds_any(receipts));
+        holders.filter_map(|it| it.session.enter()).collect()
     }
 
     /// Finds or begins the session for a fetch.
@@ -71,16 +87,16 @@ impl Sessions {
                 "this node's clients hold {MAX_RECEIPTS} records: settle some, or ask another node"
             )));
         }
-        let key = (group.to_owned(), topic.to_owned());
-        if let Some(session) = running.sessions.get(&key).and_then(Session::enter) {
+        let own = running.of((group, topic)).find(|it| Arc::ptr_eq(&it.cluster, &cluster));
+        if let Some(session) = own.and_then(|it| it.session.enter()) {
             return Ok(session);
         }
-        running.sessions.retain(|_, session| !session.is_over());
+        running.sessions.retain(|it| !it.session.is_over());
         while running.tasks.try_join_next().is_some() {}
         if running.tasks.len() >= MAX_SESSIONS {
             return Err(busy(format!(
-                "this node serves {MAX_SESSIONS} pairs of a group and a topic: ask another node, or \
-                 try again when one is no longer used"
+                "this node serves {MAX_SESSIONS} combinations of a user, a group and a topic: ask another \
+                 node, or try again when one is no longer used"
             )));
         }
         let (topic, clock) = (TopicName::new(topic), Arc::clone(cluster.clock()));
@@ -88,11 +104,12 @@ impl Sessions {
             max_poll_bytes: MAX_RESPONSE_BYTES,
             ..ShareOptions::new(group, [topic.clone()], reading.clone())
         };
-        let consumer = ShareConsumer::start(cluster, options, &SystemRandom);
+        let consumer = ShareConsumer::start(Arc::clone(&cluster), options, &SystemRandom);
         let session =
-            Arc::new(Session::new((node, topic), consumer, clock, self.receipts.charge(0)));
+            Arc::new(Session::new((node, topic.clone()), consumer, clock, self.receipts.charge(0)));
         running.tasks.spawn(Arc::clone(&session).run(self.is_ending.subscribe()));
-        running.sessions.insert(key, Arc::clone(&session));
+        let (group, topic) = (group.to_owned(), topic.to_string());
+        running.sessions.push(Member { group, topic, cluster, session: Arc::clone(&session) });
         session.enter().ok_or_else(|| busy("this node stops; ask another one".to_owned()))
     }
 

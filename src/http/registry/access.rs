@@ -5,48 +5,57 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 
-use ottla_node::schemas::Schemas;
+use crate::node::Node;
+use crate::rights::UserRights;
 use ottla_schema::registry::{Change, ChangeResponse, Registry, RegistryError};
 use ottla_storage::{Offload, offload};
 
 /// The registry's code for an error in its store.
 const FAILED: u32 = 50_001;
 
-/// What the routes need of [`Schemas`]. Their tests put a registry in memory in its place.
+/// What the routes need of their node. Their tests put a registry in memory in its place.
 pub(super) trait Access: Send + Sync {
     /// Waits until the node has read the registry once.
     fn loaded(&self) -> BoxFuture<'_, Result<(), RegistryError>>;
     fn view(&self) -> Arc<Registry>;
-    fn change(&self, change: Change) -> BoxFuture<'_, Result<ChangeResponse, RegistryError>>;
+    fn change(
+        &self,
+        user: &UserRights,
+        change: Change,
+    ) -> BoxFuture<'_, Result<ChangeResponse, RegistryError>>;
     fn catch_up(&self) -> BoxFuture<'_, ()>;
     fn cluster_id(&self) -> String;
     /// Where long work is done, away from other requests.
     fn offload(&self) -> Arc<dyn Offload>;
 }
 
-impl Access for Schemas {
+impl Access for Node {
     fn loaded(&self) -> BoxFuture<'_, Result<(), RegistryError>> {
-        Box::pin(Schemas::loaded(self))
+        Box::pin(self.schemas.loaded())
     }
 
     fn view(&self) -> Arc<Registry> {
-        Schemas::view(self)
+        self.schemas.view()
     }
 
-    fn change(&self, change: Change) -> BoxFuture<'_, Result<ChangeResponse, RegistryError>> {
-        Box::pin(Schemas::change(self, change))
+    fn change(
+        &self,
+        user: &UserRights,
+        change: Change,
+    ) -> BoxFuture<'_, Result<ChangeResponse, RegistryError>> {
+        Box::pin(self.schemas.change_through(self.client(user), change))
     }
 
     fn catch_up(&self) -> BoxFuture<'_, ()> {
-        Box::pin(Schemas::catch_up(self))
+        Box::pin(self.schemas.catch_up())
     }
 
     fn cluster_id(&self) -> String {
-        Schemas::cluster_id(self)
+        self.schemas.cluster_id()
     }
 
     fn offload(&self) -> Arc<dyn Offload> {
-        Schemas::offload(self)
+        self.schemas.offload()
     }
 }
 

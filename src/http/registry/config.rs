@@ -8,6 +8,7 @@ use super::access::Access;
 use super::body::Body;
 use super::params::RequestParams;
 use super::reply::{Json, RegistryRefusal, Reply};
+use crate::rights::UserRights;
 use ottla_schema::document::Document;
 use ottla_schema::registry::{Change, ChangeResponse, Config};
 
@@ -25,10 +26,11 @@ pub(super) async fn show(
 /// Changes the settings in the body. Clients read the answer as such a body, too.
 pub(super) async fn change(
     State(registry): State<Arc<dyn Access>>,
+    rights: UserRights,
     params: RequestParams,
     Body(config): Body<Document>,
 ) -> Reply<Document> {
-    match registry.change(Change::SetConfig { subject: params.scope(), config }).await? {
+    match registry.change(&rights, Change::SetConfig { subject: params.scope(), config }).await? {
         ChangeResponse::Config(config) => Ok(Json(config.as_request())),
         _ => Err(RegistryRefusal::mixed_up()),
     }
@@ -37,9 +39,10 @@ pub(super) async fn change(
 /// Deletes a configuration, and returns it.
 pub(super) async fn delete(
     State(registry): State<Arc<dyn Access>>,
+    rights: UserRights,
     params: RequestParams,
 ) -> Reply<Config> {
-    match registry.change(Change::DeleteConfig { subject: params.scope() }).await? {
+    match registry.change(&rights, Change::DeleteConfig { subject: params.scope() }).await? {
         ChangeResponse::Config(config) => Ok(Json(config)),
         _ => Err(RegistryRefusal::mixed_up()),
     }

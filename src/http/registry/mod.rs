@@ -34,18 +34,22 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::http::{Method, StatusCode, Uri};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
 use axum::routing::{MethodRouter, any, delete, get, post};
 
 use self::access::Access;
 use self::body::MAX_BODY_BYTES;
+use self::purpose::{Purpose, purpose};
 pub(super) use self::reply::RegistryRefusal;
-use ottla_node::schemas::Schemas;
+use crate::node::Node;
+use crate::rights::{UserRights, on_topic};
+use ottla_protocol::own::SCHEMAS;
+use ottla_security::acl::Operation;
 
 /// All paths of the registry, for a router with any state.
-pub(super) fn router<S: Clone + Send + Sync + 'static>(schemas: Arc<Schemas>) -> Router<S> {
-    routes(schemas)
+pub(super) fn router<S: Clone + Send + Sync + 'static>(node: Arc<Node>) -> Router<S> {
+    routes(node)
 }
 
 fn routes<S: Clone + Send + Sync + 'static>(registry: Arc<dyn Access>) -> Router<S> {
@@ -56,7 +60,22 @@ fn routes<S: Clone + Send + Sync + 'static>(registry: Arc<dyn Access>) -> Router
         .method_not_allowed_fallback(wrong_method)
         .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
         .layer(from_fn_with_state(Arc::clone(&registry), once_loaded))
+        .route_layer(from_fn(authorize))
         .with_state(registry)
+}
+
+/// Responses come from this node's view of `_schemas`, which no broker guards.
+async fn authorize(
+    rights: UserRights,
+    request: Request,
+    next: Next,
+) -> Result<Response, RegistryRefusal> {
+    let allowed = match purpose(request.method(), request.uri().path()) {
+        Some(Purpose::Read) => rights.require_read(SCHEMAS),
+        Some(Purpose::Change) | None => rights.check(&on_topic(Operation::Write, SCHEMAS)),
+    };
+    allowed.map_err(|error| RegistryRefusal::new(error.status, error.message))?;
+    Ok(next.run(request).await)
 }
 
 /// Lets requests wait while the node starts: in a view that is not complete, schemas seem to be

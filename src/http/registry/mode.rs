@@ -10,6 +10,7 @@ use super::access::Access;
 use super::body::Body;
 use super::params::RequestParams;
 use super::reply::{Json, RegistryRefusal, Reply};
+use crate::rights::UserRights;
 use ottla_schema::document::Document;
 use ottla_schema::registry::{Change, ChangeResponse, Mode};
 
@@ -33,6 +34,7 @@ pub(super) async fn show(
 /// Changes a mode.
 pub(super) async fn change(
     State(registry): State<Arc<dyn Access>>,
+    rights: UserRights,
     params: RequestParams,
     Body(body): Body<Document>,
 ) -> Reply<ModeBody> {
@@ -42,18 +44,19 @@ pub(super) async fn change(
     };
     let force = params.is_set("force")?;
     reply_with_mode(
-        registry.change(Change::SetMode { subject: params.scope(), mode, force }).await?,
+        registry.change(&rights, Change::SetMode { subject: params.scope(), mode, force }).await?,
     )
 }
 
 /// Deletes a mode, and returns it.
 pub(super) async fn delete(
     State(registry): State<Arc<dyn Access>>,
+    rights: UserRights,
     params: RequestParams,
 ) -> Reply<ModeBody> {
     let recursive = params.is_set("recursive")?;
     reply_with_mode(
-        registry.change(Change::DeleteMode { subject: params.scope(), recursive }).await?,
+        registry.change(&rights, Change::DeleteMode { subject: params.scope(), recursive }).await?,
     )
 }
 

@@ -9,6 +9,7 @@ use super::body::Body;
 use super::params::RequestParams;
 use super::reply::{Json, RegistryRefusal, Reply};
 use super::schema_body::SchemaBody;
+use crate::rights::UserRights;
 use ottla_schema::registry::{Change, ChangeResponse, NewSchema};
 
 /// Lists the subjects.
@@ -52,11 +53,12 @@ pub(super) async fn latest_with_metadata(
 /// Deletes a subject with all its versions, whose numbers it returns.
 pub(super) async fn delete(
     State(registry): State<Arc<dyn Access>>,
+    rights: UserRights,
     params: RequestParams,
 ) -> Reply<Vec<i32>> {
     let permanent = params.is_set("permanent")?;
     let change = Change::DeleteSubject { subject: params.subject(), permanent };
-    match registry.change(change).await? {
+    match registry.change(&rights, change).await? {
         ChangeResponse::Versions(versions) => Ok(Json(versions)),
         _ => Err(RegistryRefusal::mixed_up()),
     }

@@ -10,6 +10,7 @@ use super::format::formatted;
 use super::params::RequestParams;
 use super::reply::{Json, RegistryRefusal, Reply, SchemaText};
 use super::schema_body::SchemaBody;
+use crate::rights::UserRights;
 use ottla_schema::registry::{Change, ChangeResponse, Deleted, NewSchema};
 
 /// Lists the numbers of a subject's versions.
@@ -67,13 +68,14 @@ pub(super) async fn referenced_by(
 /// Registers a schema. If the subject has it already, the answer is the same.
 pub(super) async fn register(
     State(registry): State<Arc<dyn Access>>,
+    rights: UserRights,
     params: RequestParams,
     Body(schema): Body<NewSchema>,
 ) -> Reply<SchemaBody> {
     let (normalize, force) = (params.is_set("normalize")?, params.is_set("force")?);
     let sent = (schema.metadata.clone(), schema.rule_set.clone());
     let change = Change::Register { subject: params.subject(), schema, normalize, force };
-    let ChangeResponse::Schema(registered) = registry.change(change).await? else {
+    let ChangeResponse::Schema(registered) = registry.change(&rights, change).await? else {
         return Err(RegistryRefusal::mixed_up());
     };
     let body = registry.read(move |registry| {
@@ -89,11 +91,12 @@ pub(super) async fn register(
 /// Deletes a version, and returns its number.
 pub(super) async fn delete(
     State(registry): State<Arc<dyn Access>>,
+    rights: UserRights,
     params: RequestParams,
 ) -> Reply<i32> {
     let (version, permanent) = (params.version()?, params.is_set("permanent")?);
     let change = Change::DeleteVersion { subject: params.subject(), version, permanent };
-    match registry.change(change).await? {
+    match registry.change(&rights, change).await? {
         ChangeResponse::Version(version) => Ok(Json(version)),
         _ => Err(RegistryRefusal::mixed_up()),
     }

@@ -68,6 +68,7 @@ impl From<ApiError> for RestError {
             StatusCode::UNAUTHORIZED => 40_101,
             StatusCode::FORBIDDEN => 40_301,
             StatusCode::CONFLICT => 40_903,
+            StatusCode::TOO_MANY_REQUESTS => 42_901,
             StatusCode::SERVICE_UNAVAILABLE => 50_302,
             other => u32::from(other.as_u16()),
         };
@@ -87,6 +88,7 @@ impl From<ClientFailure> for RestError {
             StatusCode::UNAUTHORIZED => 40_101,
             StatusCode::FORBIDDEN => 40_301,
             StatusCode::CONFLICT => 40_903,
+            StatusCode::TOO_MANY_REQUESTS => 42_901,
             _ if is_retriable => RETRIABLE,
             StatusCode::BAD_REQUEST => REFUSED,
             _ => KAFKA,

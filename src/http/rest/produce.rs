@@ -8,6 +8,7 @@ use serde::de::{SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
+use crate::error::ApiError;
 use crate::node::Node;
 use crate::rest::embedded::Encoding;
 use crate::rest::error::RestError;
@@ -15,8 +16,10 @@ use crate::rest::extract::{InPath, read, whole};
 use crate::rest::media::{Format, V2};
 use crate::rest::schemas::{Finder, SchemaSelector};
 use crate::rest::writers::{Outcome, Written};
-use crate::rights::UserRights;
+use crate::rights::{UserRights, on_topic};
 use ottla_client::producer::ProducerRecord;
+use ottla_protocol::ApiKey;
+use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::PartitionId;
 
 /// The most records in a request. A short one takes many times its text in memory.
@@ -117,6 +120,7 @@ pub(super) async fn to_topic(
     rights: UserRights,
     request: Request,
 ) -> Result<V2<Produced>, RestError> {
+    let rights = rights.with(on_topic(Operation::Write, &topic))?;
     produce(&node, &topic, None, &rights, request).await
 }
 
@@ -134,7 +138,8 @@ pub(super) async fn to_partition(
     rights: UserRights,
     request: Request,
 ) -> Result<V2<Produced>, RestError> {
-    node.partition(&topic, partition)?;
+    let rights = rights.with(on_topic(Operation::Write, &topic))?;
+    node.partition(&rights, &topic, partition)?;
     produce(&node, &topic, Some(partition), &rights, request).await
 }
 
@@ -149,13 +154,16 @@ impl Node {
         // An upload may take any time.
         let rights = rights.current()?;
         let known = self.image().topic(topic).map(|topic| topic.id);
-        if known.is_none() && !rights.may_create_topic(topic) {
+        if known.is_none() && rights.require(Operation::Create, ResourceType::Topic, topic).is_err()
+        {
             let message = format!(
                 "topic '{topic}' does not exist, and to create it takes the right Create on it"
             );
             return Err(RestError::new(40_401, message));
         }
-        self.writers.write(self.cluster()?, &self.writing, (topic, known), records).await
+        self.writers
+            .write(self.clients.shared_by(&rights)?, &self.writing, (topic, known), records)
+            .await
     }
 }
 
@@ -167,13 +175,19 @@ async fn produce(
     request: Request,
 ) -> Result<V2<Produced>, RestError> {
     let format = Format::of_request(request.headers())?;
+    // It waits before the body takes memory. A refusal comes after it, or the client would not hear it.
+    let admitted = node.within_quota(rights, ApiKey::Produce).await;
     let body = whole(request, &()).await?;
+    admitted?;
+    // Many uploads may have begun at once.
+    node.clients.throttles(rights).check(ApiKey::Produce).map_err(ApiError::from)?;
     let Records { records, key_schema, key_schema_id, value_schema, value_schema_id } =
         read(&body)?;
     if records.is_empty() {
         return Err(RestError::invalid("the request has no records"));
     }
-    let mut finder = Finder::new(Arc::clone(&node.schemas), topic, rights.clone());
+    let mut finder =
+        Finder::new(Arc::clone(&node.schemas), Arc::clone(&node.clients), topic, rights.clone());
     let key = encoding(&mut finder, "key", format, key_schema_id, key_schema).await?;
     let value = encoding(&mut finder, "value", format, value_schema_id, value_schema).await?;
     let (mut sound, mut refused) = (Vec::new(), Vec::new());

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::clients::Clients;
 use crate::rest::error::RestError;
 use crate::rights::UserRights;
 use ottla_node::schemas::Schemas;
@@ -53,14 +54,20 @@ impl Registered {
 /// Finds the schemas for the records of one topic.
 pub(super) struct Finder {
     schemas: Arc<Schemas>,
+    clients: Arc<Clients>,
     topic: String,
     rights: UserRights,
     kept: Vec<(&'static str, SchemaSelector, Arc<Registered>)>,
 }
 
 impl Finder {
-    pub fn new(schemas: Arc<Schemas>, topic: &str, rights: UserRights) -> Finder {
-        Finder { schemas, topic: topic.to_owned(), rights, kept: Vec::new() }
+    pub fn new(
+        schemas: Arc<Schemas>,
+        clients: Arc<Clients>,
+        topic: &str,
+        rights: UserRights,
+    ) -> Finder {
+        Finder { schemas, clients, topic: topic.to_owned(), rights, kept: Vec::new() }
     }
 
     /// Finds the schema for a part of the records, `key` or `value`.
@@ -94,7 +101,13 @@ impl Finder {
         selector: &SchemaSelector,
     ) -> Result<SchemaVersion, RestError> {
         // The body may name any subject or id, and the answer tells of it.
-        self.rights.require_not_denied(Operation::Read, ResourceType::Topic, SCHEMAS)?;
+        let rights = self.rights.current()?;
+        if rights
+            .rights()
+            .is_some_and(|it| it.is_denied(Operation::Read, ResourceType::Topic, SCHEMAS))
+        {
+            rights.require_read(SCHEMAS)?;
+        }
         self.schemas.loaded().await?;
         if let Some(id) = selector.id {
             return Ok(self.read(|registry| registry.schema_by_id(id, None)).await?);
@@ -126,7 +139,7 @@ impl Finder {
         }
         self.rights.current()?.require(Operation::Write, ResourceType::Topic, SCHEMAS)?;
         let change = Change::Register { subject, schema, normalize: false, force: false };
-        match self.schemas.change(change).await? {
+        match self.schemas.change_through(self.clients.of(&rights), change).await? {
             ChangeResponse::Schema(registered) => Ok(registered),
             _ => Err(RestError::new(40_801, "the registry gave the answer to another question")),
         }

@@ -4,6 +4,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::{Request, State};
@@ -13,6 +14,7 @@ use bytes::Bytes;
 use futures::{StreamExt, stream};
 use serde::Serialize;
 
+use crate::error::ApiError;
 use crate::memory::upload::Upload;
 use crate::node::Node;
 use crate::rest::error::RestError;
@@ -22,8 +24,13 @@ use crate::rest::objects::Objects;
 use crate::rest::record::{Described, Kind, convert};
 use crate::rest::schemas::Finder;
 use crate::rest::writers::Outcome;
-use crate::rights::UserRights;
+use crate::rights::{UserRights, on_topic};
+use ottla_protocol::ApiKey;
+use ottla_security::acl::Operation;
 use ottla_types::TimestampMs;
+
+/// The longest throttle time that a stream waits for. A response has to begin within 40 s.
+const MAX_THROTTLE: Duration = Duration::from_secs(15);
 
 /// The response to a record.
 #[derive(Debug, Serialize)]
@@ -62,12 +69,14 @@ pub(super) async fn produce(
     rights: UserRights,
     request: Request,
 ) -> Result<Response, RestError> {
+    let rights = rights.with(on_topic(Operation::Write, &topic))?;
     if !is_json(request.headers()) {
         return Err(RestError::new(415, "send records as 'Content-Type: application/json'"));
     }
     node.check_cluster(&cluster_id)?;
     let body = Upload::in_parts(request.into_body(), Arc::clone(&node.memory));
-    let finder = Finder::new(Arc::clone(&node.schemas), &topic, rights.clone());
+    let finder =
+        Finder::new(Arc::clone(&node.schemas), Arc::clone(&node.clients), &topic, rights.clone());
     let target = Target { node, cluster_id, topic, finder, rights };
     let mut producing = Producing { target, body, objects: Objects::default(), has_ended: false };
     let first = producing.responses().await;
@@ -119,7 +128,11 @@ impl Producing {
             self.has_ended |= error.is_some();
             let mut responses = Vec::new();
             if !arrived.is_empty() {
-                match self.body.reserve_to_parse().await {
+                let admitted = async {
+                    self.target.within_quota().await?;
+                    self.body.reserve_to_parse().await
+                };
+                match admitted.await {
                     Ok(_reservation) => responses = self.target.write(arrived).await,
                     Err(busy) => (error, self.has_ended) = (Some(busy.into()), true),
                 }
@@ -146,6 +159,16 @@ struct Target {
 }
 
 impl Target {
+    /// Slows the stream down to its user's quota. If it had to wait too long, it ends, and leaves no gap.
+    async fn within_quota(&self) -> Result<(), ApiError> {
+        let throttles = self.node.clients.throttles(&self.rights);
+        if throttles.remaining(ApiKey::Produce) > MAX_THROTTLE {
+            throttles.check(ApiKey::Produce)?;
+        }
+        throttles.wait(ApiKey::Produce).await;
+        Ok(())
+    }
+
     /// Produces records, and returns the responses to them.
     async fn write(&mut self, objects: Vec<Bytes>) -> Vec<u8> {
         let (mut records, mut described) = (Vec::new(), Vec::new());

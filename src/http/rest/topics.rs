@@ -10,6 +10,7 @@ use crate::node::Node;
 use crate::rest::error::RestError;
 use crate::rest::extract::InPath;
 use crate::rest::media::V2;
+use crate::rights::UserRights;
 use crate::visible::Visible;
 use ottla_client::configs::{Resource, ResourceType};
 use ottla_client::log_offsets::LogPoint;
@@ -56,13 +57,19 @@ impl PartitionView {
 }
 
 impl Node {
-    fn topic(&self, name: &str) -> Result<Arc<Topic>, RestError> {
+    fn topic(&self, rights: &UserRights, name: &str) -> Result<Arc<Topic>, RestError> {
+        rights.require(Operation::Describe, acl::ResourceType::Topic, name)?;
         self.image().topic(name).cloned().ok_or_else(|| RestError::no_topic(name))
     }
 
     /// Finds a partition, or fails if it does not exist.
-    pub(super) fn partition(&self, topic: &str, index: i32) -> Result<Arc<Partition>, RestError> {
-        let found = self.topic(topic)?.partitions.get(&PartitionId(index)).cloned();
+    pub(super) fn partition(
+        &self,
+        rights: &UserRights,
+        topic: &str,
+        index: i32,
+    ) -> Result<Arc<Partition>, RestError> {
+        let found = self.topic(rights, topic)?.partitions.get(&PartitionId(index)).cloned();
         found.ok_or_else(|| RestError::no_partition(topic, index))
     }
 }
@@ -91,14 +98,15 @@ pub(super) async fn list(State(node): State<Arc<Node>>, visible: Visible) -> V2<
 )]
 pub(super) async fn show(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     visible: Visible,
     InPath(name): InPath<String>,
 ) -> Result<V2<TopicView>, RestError> {
-    let topic = node.topic(&name)?;
+    let topic = node.topic(&rights, &name)?;
     let resource = Resource { resource_type: ResourceType::Topic, name: name.clone() };
     let configs = match visible.allows(Operation::DescribeConfigs, acl::ResourceType::Topic, &name)
     {
-        true => node.cluster()?.describe_config(&resource).await?,
+        true => node.client(&rights)?.describe_config(&resource).await?,
         false => Vec::new(),
     };
     Ok(V2(TopicView {
@@ -122,9 +130,10 @@ fn views(image: &Image, topic: &Topic) -> Vec<PartitionView> {
 )]
 pub(super) async fn partitions(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     InPath(name): InPath<String>,
 ) -> Result<V2<Vec<PartitionView>>, RestError> {
-    Ok(V2(views(&node.image(), &*node.topic(&name)?)))
+    Ok(V2(views(&node.image(), &*node.topic(&rights, &name)?)))
 }
 
 /// Shows a partition.
@@ -137,9 +146,10 @@ pub(super) async fn partitions(
 )]
 pub(super) async fn partition(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     InPath((topic, index)): InPath<(String, i32)>,
 ) -> Result<V2<PartitionView>, RestError> {
-    let partition = node.partition(&topic, index)?;
+    let partition = node.partition(&rights, &topic, index)?;
     Ok(V2(PartitionView::new(&node.image(), PartitionId(index), &partition)))
 }
 
@@ -159,10 +169,11 @@ pub(super) struct LogEnds {
 )]
 pub(super) async fn offsets(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     InPath((topic, index)): InPath<(String, i32)>,
 ) -> Result<V2<LogEnds>, RestError> {
-    node.partition(&topic, index)?;
-    let cluster = node.cluster()?;
+    node.partition(&rights, &topic, index)?;
+    let cluster = node.client(&rights)?;
     let partitions = BTreeSet::from([TopicPartition::new(topic.as_str(), index)]);
     let offset = async |point| {
         let found = cluster.log_offsets(&partitions, point, false).await?;

@@ -14,16 +14,17 @@ use ottla_client::producer::{Delivery, Producer, ProducerRecord};
 use ottla_types::{Offset, PartitionId, TopicId, TopicName};
 
 /// The most producers that wait. Each has a task for every partition that it has written to.
-const MAX_WAITING: usize = 64;
+const MAX_WAITING: usize = 256;
 const BATCH_BYTES: usize = 256 << 10;
 
 /// The producers that wait for requests, the one used last at the end.
 #[derive(Debug, Default)]
 pub(crate) struct Writers(Mutex<Vec<(TopicId, Writer)>>);
 
-/// A producer for one topic.
+/// A producer for one topic and one user.
 #[derive(Debug)]
 struct Writer {
+    cluster: Arc<Cluster>,
     producer: Producer,
     deliveries: Arc<Mutex<Vec<Delivery>>>,
 }
@@ -56,7 +57,7 @@ impl Writers {
             Some(known) => known,
             None => create(&cluster, &name).await?,
         };
-        let mut writer = match self.take(id) {
+        let mut writer = match self.take(id, &cluster) {
             Some(writer) => writer,
             None => {
                 // The client's metadata may be old: a deleted topic may have had the same name.
@@ -69,9 +70,11 @@ impl Writers {
         Ok(outcomes)
     }
 
-    fn take(&self, topic: TopicId) -> Option<Writer> {
+    fn take(&self, topic: TopicId, cluster: &Arc<Cluster>) -> Option<Writer> {
         let mut waiting = self.0.lock();
-        let at = waiting.iter().rposition(|(id, _)| *id == topic)?;
+        let at = waiting
+            .iter()
+            .rposition(|(id, it)| *id == topic && Arc::ptr_eq(&it.cluster, cluster))?;
         Some(waiting.remove(at).1)
     }
 
@@ -94,8 +97,12 @@ impl Writer {
             max_request_size_bytes: MAX_BODY_BYTES * 2,
             ..options.clone()
         };
-        let producer = Producer::new(cluster, options, Box::new(move |one| sink.lock().push(one)));
-        Writer { producer, deliveries }
+        let producer = Producer::new(
+            Arc::clone(&cluster),
+            options,
+            Box::new(move |one| sink.lock().push(one)),
+        );
+        Writer { cluster, producer, deliveries }
     }
 
     /// Writes records in their order, and returns the outcome of each.

@@ -62,13 +62,16 @@ async fn letters_are_read_and_sent_back_with_the_users_rights() {
     let served = Served::start_with(RESTRICTED).await;
     let cluster = |operation| (operation, ResourceType::Cluster, Acl::CLUSTER);
     let topic = |operation, name| (operation, ResourceType::Topic, name);
-    let (sees, changes) = (cluster(Operation::Describe), cluster(Operation::Alter));
-    served.with_user("admin", &[sees, changes, topic(Operation::All, Acl::ANY)]).await;
+    let sees = cluster(Operation::Describe);
+    let ledger = |operation| topic(operation, "dlq.t.ottla-redriven");
+    served.with_user("admin", &[sees, topic(Operation::All, Acl::ANY)]).await;
     served.with_user("viewer", &[sees]).await;
-    served.with_user("clerk", &[sees, topic(Operation::Read, "dlq.t")]).await;
-    served.with_user("reader", &[sees, changes, topic(Operation::Read, Acl::ANY)]).await;
-    for user in ["viewer", "clerk", "reader"] {
-        served.with_user(user, &[(Operation::Describe, ResourceType::Group, "g")]).await;
+    served
+        .with_user("clerk", &[sees, topic(Operation::Read, "dlq.t"), ledger(Operation::Read)])
+        .await;
+    served.with_user("reader", &[ledger(Operation::All), topic(Operation::Read, Acl::ANY)]).await;
+    for user in ["admin", "viewer", "clerk", "reader"] {
+        served.with_user(user, &[(Operation::DescribeConfigs, ResourceType::Group, "g")]).await;
     }
     served.with_letters(&["t", "dlq.t", "missing", "_schemas"]).await;
     let search = format!("{LIST}?query=salary");
@@ -77,7 +80,7 @@ async fn letters_are_read_and_sent_back_with_the_users_rights() {
         ("viewer", LIST, Value::Null, 403, "right Read on the Topic dlq.t"),
         ("clerk", LIST, Value::Null, 200, "right Read on its source topic 't'"),
         ("clerk", search.as_str(), Value::Null, 200, r#""letters":[]"#),
-        ("clerk", REDRIVE, one("0:0"), 403, "right Alter on the Cluster"),
+        ("clerk", REDRIVE, one("0:0"), 403, "right Create on the Topic dlq.t.ottla-redriven"),
         ("reader", search.as_str(), Value::Null, 200, r#""value":{"text":"salary"}"#),
         ("reader", REDRIVE, one("0:0"), 200, "right Write on its source topic 't'"),
         ("admin", REDRIVE, one("0:1"), 200, "in a loop"),

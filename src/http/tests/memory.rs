@@ -26,7 +26,8 @@ impl Served {
             max_request_size_bytes: 32 << 20,
             ..served.node().writing.clone()
         };
-        let mut producer = Producer::new(served.node().cluster().unwrap(), options, Box::new(drop));
+        let mut producer =
+            Producer::new(served.node().own_client().unwrap(), options, Box::new(drop));
         let value = Bytes::from(format!("\"{}\"", "x".repeat(value_bytes - 2)));
         for number in 0..count {
             let record = ProducerRecord {

@@ -4,6 +4,7 @@
 mod letters;
 mod memory;
 mod moving;
+mod parity;
 mod queues;
 mod revoking;
 mod sleepers;
@@ -24,7 +25,7 @@ use ottla_broker::health::Health;
 use ottla_broker::testing::Node as Broker;
 use ottla_config::HttpConfig;
 use ottla_net::HostPort;
-use ottla_net::transport::{Network, TcpNetwork};
+use ottla_net::transport::{BoxStream, Network, TcpNetwork};
 use ottla_node::testing::seams;
 
 /// The longest wait for anything, on a busy machine.
@@ -88,8 +89,18 @@ impl Served {
 
     /// Returns the whole response.
     async fn exchange(&self, request: &str, headers: &str, body: &str) -> Vec<u8> {
+        let stream = TcpNetwork.connect(&self.address).await.unwrap();
+        self.exchange_on(stream, request, headers, body).await
+    }
+
+    async fn exchange_on(
+        &self,
+        mut stream: BoxStream,
+        request: &str,
+        headers: &str,
+        body: &str,
+    ) -> Vec<u8> {
         let talking = async {
-            let mut stream = TcpNetwork.connect(&self.address).await.unwrap();
             let length = body.len();
             let head = format!(
                 "{request} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n{headers}\

@@ -6,7 +6,7 @@ use ottla_protocol::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
 use ottla_protocol::messages::share_group_describe::ShareGroupDescribeRequest;
-use ottla_security::acl::{Acl, Operation, ResourceType};
+use ottla_security::acl::{Operation, ResourceType};
 
 pub(super) const JSON: &str = "Content-Type: application/json\r\n";
 pub(super) const SMALL: &str = "share.coordinator.state.topic.num.partitions=1\n\
@@ -214,8 +214,8 @@ async fn user_needs_the_group_and_the_topic_and_settles_only_own_records() {
     let served = Served::start_with(&format!("{SMALL}{RESTRICTED}")).await;
     let group = (Operation::Read, ResourceType::Group, "g");
     let topic = (Operation::Read, ResourceType::Topic, "t");
-    let alter = (Operation::Alter, ResourceType::Cluster, Acl::CLUSTER);
-    served.with_user("ada", &[group, topic, alter]).await;
+    let owner = (Operation::All, ResourceType::Topic, "t");
+    served.with_user("ada", &[group, owner]).await;
     served.with_user("bob", &[group, topic]).await;
     served.with_user("eve", &[group]).await;
     let [ada, bob, eve] = ["ada", "bob", "eve"]

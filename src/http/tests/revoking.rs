@@ -7,16 +7,13 @@ use tokio::net::{TcpSocket, TcpStream};
 use super::queues::SMALL;
 use super::users::{RESTRICTED, signed_in, with_cookie};
 use super::*;
-use ottla_protocol::messages::alter_client_quotas::{
-    AlterClientQuotasEntry, AlterClientQuotasRequest, QuotaEntity, QuotaOp,
-};
 use ottla_protocol::messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, ScramCredentialDeletion,
 };
 use ottla_security::acl::{Acl, Operation, Permission, ResourceType};
 use ottla_security::sasl::Mechanism;
 
-const EVERYTHING: [(Operation, ResourceType, &str); 4] = [
+pub(super) const EVERYTHING: [(Operation, ResourceType, &str); 4] = [
     (Operation::All, ResourceType::Cluster, Acl::CLUSTER),
     (Operation::All, ResourceType::Topic, Acl::ANY),
     (Operation::All, ResourceType::Group, Acl::ANY),
@@ -164,20 +161,12 @@ async fn export_is_cut_off_when_its_user_loses_the_right() {
 async fn copy_fails_when_its_user_loses_a_right() {
     let served = with_large_topic().await;
     // The quota keeps the copies running.
-    let entity = vec![QuotaEntity { entity_type: "user".into(), entity_name: None }];
-    let ops = vec![QuotaOp { key: "consumer_byte_rate".into(), value: 100_000.0, remove: false }];
-    let request = AlterClientQuotasRequest {
-        entries: vec![AlterClientQuotasEntry { entity, ops }],
-        ..Default::default()
-    };
-    let response = served.broker.connect().await.call(&request).await.unwrap();
-    assert_eq!(response.entries[0].error_code, 0, "{response:?}");
+    served.with_default_quotas(&[("consumer_byte_rate", 100_000.0)]).await;
     // The last column tells whether the new topic still gets its own settings.
     let cases = [
         ("a", READ, true),
-        ("b", Loss::Denied(Operation::Read, ResourceType::Group, Acl::ANY), true),
-        ("c", Loss::Denied(Operation::Delete, ResourceType::Group, Acl::ANY), false),
-        ("d", Loss::Denied(Operation::AlterConfigs, ResourceType::Topic, "d"), false),
+        ("b", Loss::Denied(Operation::Write, ResourceType::Topic, "b"), true),
+        ("c", Loss::Denied(Operation::AlterConfigs, ResourceType::Topic, "c"), false),
     ];
     for (index, (to, loss, is_settled)) in cases.into_iter().enumerate() {
         let user = new_user(&served, index).await;
@@ -185,8 +174,7 @@ async fn copy_fails_when_its_user_loses_a_right() {
         assert_eq!(served.send_as(&user, "POST /api/v1/copies", &copy).await.0, 201);
         let says = loss.befall(&served, &user).await;
         let job = ended(&served, &format!("/api/v1/copies/{to}")).await;
-        let says = says.trim_end_matches(Acl::ANY);
-        assert!(job.contains(r#""state":"failed""#) && job.contains(says), "{job}");
+        assert!(job.contains(r#""state":"failed""#) && job.contains(&says), "{job}");
         assert_eq!(served.send_as(&user, "POST /api/v1/copies", &copy).await.0, 403, "{loss:?}");
         if !is_settled {
             let image = served.broker.server().controller().metadata().image();
@@ -204,7 +192,7 @@ async fn redrive_fails_when_its_user_loses_a_right() {
     let losses = [
         Loss::Denied(Operation::Read, ResourceType::Topic, "dlq.t"),
         Loss::Denied(Operation::Write, ResourceType::Topic, "dlq.t.ottla-redriven"),
-        Loss::Denied(Operation::Alter, ResourceType::Cluster, Acl::CLUSTER),
+        Loss::Denied(Operation::DescribeConfigs, ResourceType::Group, "g"),
         Loss::Deleted,
     ];
     for (index, loss) in losses.into_iter().enumerate() {
@@ -222,8 +210,8 @@ async fn redrive_fails_when_its_user_loses_a_right() {
 async fn streams_of_events_fail_when_their_user_loses_a_right() {
     let served = with_root().await;
     post_as_root(&served, "topics", &json!({"name": "t", "partitions": 1})).await;
-    let cluster = Loss::Denied(Operation::Describe, ResourceType::Cluster, Acl::CLUSTER);
-    let cases = [("topics/t/tail", Loss::Deleted), ("topics/t/tail", cluster), ("events", cluster)];
+    let cases =
+        [("topics/t/tail", Loss::Deleted), ("topics/t/tail", READ), ("events", Loss::Deleted)];
     for (index, (path, loss)) in cases.into_iter().enumerate() {
         let user = new_user(&served, index).await;
         let mut stream = Open::begin(&served, &user, &format!("GET /api/v1/{path}"), "").await;

@@ -93,7 +93,7 @@ async fn record_in_back_off_holds_its_key_which_only_readers_of_the_topic_see() 
         [ResourceType::Group, ResourceType::Topic].map(|it| (Operation::Read, it, Acl::ANY));
     let configs = (Operation::DescribeConfigs, ResourceType::Group, "g");
     let describes = reads.map(|(_, kind, name)| (Operation::Describe, kind, name));
-    served.with_user("ada", &[sees, changes, reads[0], reads[1], configs]).await;
+    served.with_user("ada", &[reads[0], (Operation::All, ResourceType::Topic, "t"), configs]).await;
     served.with_user("operator", &[sees, changes]).await;
     served.with_user("viewer", &[sees, describes[0], describes[1]]).await;
     let [ada, operator, viewer] = ["ada", "operator", "viewer"]
@@ -125,7 +125,7 @@ async fn record_in_back_off_holds_its_key_which_only_readers_of_the_topic_see() 
     assert_eq!(viewer.ask(CHANGE, &one("wake", 0)).await.0, 403);
     assert_eq!(ada.change(search).await, 1);
 
-    assert_eq!(operator.change(one("wake", 0)).await, 1);
+    assert_eq!(ada.change(one("wake", 0)).await, 1);
     for expected in [(0, 2), (1, 1), (2, 1)] {
         let next = ada.take(1).await;
         assert_eq!(deliveries(&next), [expected]);

@@ -7,6 +7,9 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 
 use super::*;
 use ottla_net::secure::ClientTls;
+use ottla_protocol::messages::alter_client_quotas::{
+    AlterClientQuotasEntry, AlterClientQuotasRequest, QuotaEntity, QuotaOp,
+};
 use ottla_protocol::messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, ScramCredentialUpsertion,
 };
@@ -48,13 +51,33 @@ impl Served {
         permission: Permission,
         rights: &[(Operation, ResourceType, &str)],
     ) {
+        self.with_acls_at((name, Acl::ANY), permission, rights).await;
+    }
+
+    /// Gives each user these quotas.
+    pub(super) async fn with_default_quotas(&self, quotas: &[(&str, f64)]) {
+        let entity = vec![QuotaEntity { entity_type: "user".into(), entity_name: None }];
+        let ops =
+            quotas.iter().map(|&(key, value)| QuotaOp { key: key.into(), value, remove: false });
+        let entries = vec![AlterClientQuotasEntry { entity, ops: ops.collect() }];
+        let request = AlterClientQuotasRequest { entries, ..Default::default() };
+        let response = self.broker.connect().await.call(&request).await.unwrap();
+        assert_eq!(response.entries[0].error_code, 0, "{response:?}");
+    }
+
+    pub(super) async fn with_acls_at(
+        &self,
+        (name, host): (&str, &str),
+        permission: Permission,
+        rights: &[(Operation, ResourceType, &str)],
+    ) {
         let connection = self.broker.connect().await;
         let creations = rights.iter().map(|(operation, resource_type, resource)| AclCreation {
             resource_type: resource_type.code(),
             resource_name: (*resource).into(),
             resource_pattern_type: PatternType::Literal.code(),
             principal: format!("User:{name}").into(),
-            host: Acl::ANY.into(),
+            host: host.into(),
             operation: operation.code(),
             permission_type: permission.code(),
         });
@@ -73,7 +96,7 @@ async fn http_requests_are_authorized_by_acls() {
     let served = Served::start_with(RESTRICTED).await;
     let cluster = |operation| (operation, ResourceType::Cluster, Acl::CLUSTER);
     served.with_user("viewer", &[cluster(Operation::Describe)]).await;
-    served.with_user("admin", &[cluster(Operation::Describe), cluster(Operation::Alter)]).await;
+    served.with_user("admin", &[cluster(Operation::Create)]).await;
     served.with_user("shop", &[(Operation::Write, ResourceType::Topic, "orders")]).await;
     let (viewer, admin) = (signed_in("viewer", "secret"), signed_in("admin", "secret"));
     let shop = signed_in("shop", "secret");
@@ -92,11 +115,11 @@ async fn http_requests_are_authorized_by_acls() {
         (&strange, "GET /api/v1/topics", "", 401, "NOT_SIGNED_IN"),
         (&wrong, "GET /api/v1/topics", "", 401, "NOT_SIGNED_IN"),
         (&viewer, "GET /api/v1/topics", "", 200, "["),
-        (&viewer, "POST /api/v1/topics", topic, 403, "right Alter on the Cluster"),
+        (&viewer, "POST /api/v1/topics", topic, 403, "right Create on the Topic orders"),
         (&viewer, "GET /api/v1/plans/balance", "", 200, "moves"),
-        (&viewer, "POST /api/v1/reassignments", "{}", 403, "right Alter on the Cluster"),
+        (&viewer, "DELETE /api/v1/reassignments", "", 403, "right Alter on the Cluster"),
         (&viewer, "DELETE /api/v1/brokers/1", "", 403, "right Alter on the Cluster"),
-        (&shop, "GET /api/v1/topics", "", 403, "right Describe on the Cluster"),
+        (&shop, "GET /api/v1/brokers", "", 403, "right Describe on the Cluster"),
         (&admin, "POST /api/v1/topics", topic, 201, "orders"),
         (&viewer, "GET /api/v1/topics/orders/messages", "", 403, "right Read on the Topic orders"),
         (&shop, "POST /topics/orders", record, 200, "\"offset\":0"),
@@ -176,15 +199,15 @@ async fn consumer_instance_gives_no_record_of_a_denied_topic() {
         ("ada", assign, pay, 403, denied),
         ("ada", "POST /consumers/g/instances/i/offsets", offsets, 403, denied),
         // The instance is another user's.
-        ("root", assign, pay, 204, ""),
-        ("ada", read, "", 403, denied),
+        ("root", assign, pay, 403, "another user"),
+        ("root", read, "", 403, "another user"),
         ("ada", "POST /consumers/g/instances/i/positions/end", pay, 403, denied),
         ("ada", "POST /consumers/g/instances/i/positions/end", absent, 403, denied),
-        ("root", read, "", 200, "salary"),
         ("ada", "DELETE /consumers/g/instances/i/subscription", "", 204, ""),
         ("ada", subscribe, r#"{"topic_pattern": "news|pay"}"#, 204, ""),
         ("ada", read, "", 200, "weather"),
         ("ada", "GET /consumers/g/instances/i/subscription", "", 200, r#"["news"]"#),
+        ("root", "DELETE /consumers/g/instances/i", "", 204, ""),
     ];
     talk_as_users(&served, &dialogue).await;
     served.stop().await;
@@ -224,25 +247,15 @@ async fn open_tail_ends_when_its_topic_is_denied() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn deny_wins_over_alter_on_the_cluster_and_producers_only_produce() {
+async fn denial_names_the_missing_acl() {
     let served = with_records().await;
     served.with_user("ops", &[(Operation::Alter, ResourceType::Cluster, Acl::CLUSTER)]).await;
-    let denied = [
-        (Operation::All, ResourceType::Topic, "pay"),
-        (Operation::All, ResourceType::Group, "hr"),
-        (Operation::AlterConfigs, ResourceType::Cluster, Acl::CLUSTER),
-        (Operation::Create, ResourceType::Cluster, Acl::CLUSTER),
-        (Operation::Describe, ResourceType::Topic, "plans"),
-    ];
-    served.with_user("ops", &[(Operation::Create, ResourceType::Topic, "copy")]).await;
-    served.with_acls("ops", Permission::Deny, &denied).await;
     let writes = |name| (Operation::Write, ResourceType::Topic, name);
     served.with_user("bob", &[writes("news"), writes("absent")]).await;
-    let copy = |from| format!(r#"{{"from": "{from}", "to": "copy", "records": true}}"#);
-    let reset = |topic| format!(r#"{{"topic": "{topic}", "to": "latest"}}"#);
-    let (copy_pay, copy_news) = (copy("pay"), copy("news"));
-    let (reset_pay, reset_news) = (reset("pay"), reset("news"));
-    let copy_plans = copy("plans");
+    let copy = r#"{"from": "pay", "to": "copy", "records": true}"#;
+    let reset = r#"{"topic": "pay", "to": "latest"}"#;
+    let configs = r#"{"delete": ["compression.type"]}"#;
+    let wake = r#"{"action": "wake", "all": true}"#;
     let limited =
         r#"{"moves": [{"topic": "pay", "partition": 0, "from": [1], "to": [1]}], "throttle": 9}"#;
     let with_schema = r#"{"value_schema": "\"string\"", "records": [{"value": "x"}]}"#;
@@ -250,24 +263,19 @@ async fn deny_wins_over_alter_on_the_cluster_and_producers_only_produce() {
         ("ops", "POST /api/v1/topics/pay/messages", "{}", 403, "Write on the Topic pay"),
         ("ops", "POST /api/v1/topics/pay/purge", "{}", 403, "Delete on the Topic pay"),
         ("ops", "DELETE /api/v1/topics/pay", "", 403, "Delete on the Topic pay"),
-        ("ops", "PATCH /api/v1/topics/pay/configs", "{}", 403, "on the Topic pay"),
-        ("ops", "POST /api/v1/topics/pay/partitions", "{}", 403, "Alter on the Topic pay"),
-        ("ops", "POST /api/v1/topics", r#"{"name": "pay"}"#, 403, "Create on the Topic pay"),
-        ("ops", "POST /api/v1/topics", r#"{"name": "new"}"#, 403, "Create on the Cluster"),
-        ("ops", "PATCH /api/v1/brokers/configs", "{}", 403, "on the Cluster"),
-        ("ops", "POST /api/v1/reassignments", limited, 403, "concerns a topic"),
-        ("ops", "PATCH /api/v1/reassignments", r#"{"throttle": null}"#, 403, "on the Cluster"),
-        ("ops", "POST /api/v1/copies", copy_plans.as_str(), 403, "Describe on the Topic plans"),
-        ("ops", "POST /api/v1/copies", copy_pay.as_str(), 403, "on the Topic pay"),
-        ("ops", "POST /api/v1/copies", copy_news.as_str(), 403, "Read on the Topic news"),
-        ("ops", "POST /api/v1/groups/g/offsets", reset_pay.as_str(), 403, "Read on the Topic pay"),
-        ("ops", "POST /api/v1/groups/hr/offsets", reset_news.as_str(), 403, "Read on the Group hr"),
-        ("ops", "POST /api/v1/queues/hr/sleepers", "{}", 403, "Read on the Group hr"),
+        ("bob", "DELETE /api/v1/topics/news", "", 403, "Delete on the Topic news"),
+        ("ops", "PATCH /api/v1/topics/pay/configs", configs, 403, "AlterConfigs on the Topic pay"),
+        ("ops", "POST /api/v1/topics/pay/partitions", r#"{"total": 2}"#, 403, "Alter on the Topic"),
+        ("ops", "POST /api/v1/topics", r#"{"name": "new"}"#, 403, "Create on the Topic new"),
+        ("ops", "PATCH /api/v1/brokers/configs", configs, 403, "AlterConfigs on the Cluster"),
+        ("ops", "POST /api/v1/reassignments", limited, 403, "AlterConfigs on the Topic pay"),
+        ("ops", "POST /api/v1/copies", copy, 403, "DescribeConfigs on the Topic pay"),
+        ("ops", "POST /api/v1/groups/hr/offsets", reset, 403, "Read on the Group hr"),
+        ("ops", "POST /api/v1/queues/hr/sleepers", wake, 403, "Read on the Group hr"),
         ("ops", "DELETE /api/v1/groups/hr", "", 403, "Delete on the Group hr"),
         ("bob", "POST /topics/news", with_schema, 403, "Write on the Topic _schemas"),
         ("bob", "POST /topics/absent", r#"{"records": [{"value": 1}]}"#, 404, "right Create"),
-        ("ops", "POST /api/v1/groups/g/offsets", reset_news.as_str(), 200, ""),
-        ("ops", "DELETE /api/v1/topics/news", "", 204, ""),
+        ("bob", "GET /api/v1/cluster", "", 200, r#""topics":1,"#),
     ];
     talk_as_users(&served, &dialogue).await;
     served.stop().await;
@@ -297,7 +305,10 @@ async fn session_lasts_until_sign_out_or_password_change() {
     assert!(refused.contains(" 401 ") && no_cookie.is_empty(), "{refused}");
     assert!(!refused.to_lowercase().contains("basic"), "no dialog of the browser: {refused}");
     let (response, cookie) = sign_in("secret").await;
-    assert!(response.contains(r#"{"user":"viewer","may_change":false}"#), "{response}");
+    assert!(
+        response.contains(r#"{"user":"viewer","may_change":false,"may_change_resources":false,"#),
+        "{response}"
+    );
     assert!(response.contains("HttpOnly; SameSite=Strict"), "{response}");
     let shown = format!("{console}Cookie: {cookie}\r\n");
     let topic = r#"{"name": "orders"}"#;
@@ -354,7 +365,7 @@ async fn client_certificate_authenticates_the_http_user() {
     http.hand_over(Node::of(broker.server(), Arc::clone(&broker.seams.clock)).unwrap());
     let client = ClientTls::load_after(None, &tls, 0).unwrap();
     for (path, says) in
-        [("session", "\"user\":\"ada\""), ("topics", "that takes the right Describe")]
+        [("session", "\"user\":\"ada\""), ("brokers", "that takes the right Describe")]
     {
         let talking = async {
             let stream = TcpNetwork.connect(&address).await.unwrap();

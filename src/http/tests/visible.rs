@@ -79,6 +79,7 @@ fn filled(path: &str) -> Vec<String> {
         "id" | "group" => &["g", "readers", "hush", "hush-queue"],
         "name" | "topic" | "to" => &["t", "hush", "copy"],
         "letter" => &["0:0"],
+        "part" => &["value"],
         _ => &["0"],
     };
     values.iter().flat_map(|value| filled(&format!("{before}{value}{after}"))).collect()
@@ -113,7 +114,13 @@ async fn no_get_route_shows_a_name_that_is_denied() {
     let paths = paths.filter(|(_, it)| it["get"].is_object());
     let mut wrong = Vec::new();
     for path in paths.flat_map(|(path, _)| filled(path)) {
-        let (status, response) = get(&served, "ada", &path).await;
+        let query = match path.rsplit('/').next() {
+            Some("export") => "?format=csv",
+            Some("search") => "?query=x",
+            _ if path.contains("/plans/topics/") => "?replicas=1",
+            _ => "",
+        };
+        let (status, response) = get(&served, "ada", &format!("{path}{query}")).await;
         let is_right = match path.contains("hush") {
             true => status == 403,
             // Records are refused with the name of the missing right.
@@ -222,6 +229,20 @@ async fn describe_on_the_cluster_shows_no_topic_and_describe_on_a_topic_no_confi
             let (status, response) = get(&served, "ada", path).await;
             assert_eq!((status, response.contains("retention.ms")), (200, has_configs), "{path}");
         }
+    }
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stream_has_no_timeline_without_describe_on_the_cluster() {
+    let served = with_root().await;
+    served.with_user("ada", &[(Operation::All, ResourceType::Topic, Acl::ANY)]).await;
+    let mut events = Open::begin(&served, "ada", "GET /api/v1/events", "").await;
+    events.until("event: cluster").await;
+    for (name, count) in [("a", r#""topics":1,"#), ("b", r#""topics":2,"#)] {
+        post_as_root(&served, "topics", &json!({"name": name})).await;
+        let events = events.until(count).await;
+        assert!(!events.contains("event: timeline"), "{events}");
     }
     served.stop().await;
 }

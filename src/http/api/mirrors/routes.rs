@@ -14,8 +14,10 @@ use crate::api::mirrors::view::MirrorsView;
 use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named, Params};
 use crate::node::Node;
+use crate::rights::{ClusterViewer, UserRights, on_cluster};
 use crate::visible::{HIDDEN, Visible};
 use ottla_client::mirrors::{CompactedEnds, Promotion, PromotionProgress};
+use ottla_security::acl::Operation;
 use ottla_types::TopicId;
 
 /// How much to show.
@@ -40,6 +42,8 @@ pub(in crate::api) struct MirrorsParams {
 )]
 pub(in crate::api) async fn show(
     State(node): State<Arc<Node>>,
+    _: ClusterViewer,
+    rights: UserRights,
     visible: Visible,
     Params(params): Params<MirrorsParams>,
 ) -> Result<Json<MirrorsView>, ApiError> {
@@ -48,7 +52,7 @@ pub(in crate::api) async fn show(
     if image.mirrors.is_empty() {
         return Ok(Json(MirrorsView::default()));
     }
-    let mut status = node.cluster()?.mirror_status().await?;
+    let mut status = node.client(&rights)?.mirror_status().await?;
     status.topics.retain(|name, _| visible.topic(name));
     for source in &mut status.sources {
         source.groups.retain(|group| visible.group(&group.group_id));
@@ -126,9 +130,12 @@ struct MissingView {
 )]
 pub(in crate::api) async fn promote(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     visible: Visible,
     Body(body): Body<PromotionBody>,
 ) -> Result<Json<PromotionView>, ApiError> {
+    // Its comparisons with the source go on in the background, and others wait for them.
+    rights.check(&on_cluster(Operation::Alter))?;
     if body.topics.as_ref().is_some_and(Vec::is_empty) {
         return Err(ApiError::invalid("say which topics, or null for all"));
     }
@@ -138,7 +145,7 @@ pub(in crate::api) async fn promote(
         is_forced: body.now,
         is_dry_run: body.dry_run,
     };
-    let cluster = node.cluster()?;
+    let cluster = node.client(&rights)?;
     let report = if promotion.is_dry_run {
         cluster.promote_mirrored(&promotion).await
     } else {
@@ -179,9 +186,14 @@ pub(in crate::api) async fn promote(
 )]
 pub(in crate::api) async fn stop(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(cluster_id): Named<String>,
 ) -> Result<StatusCode, ApiError> {
-    let stopped = node.cluster()?.stop_mirror(Some(&cluster_id)).await?;
-    node.until(|image| !image.mirrors.sources.contains_key(&stopped)).await;
-    Ok(StatusCode::NO_CONTENT)
+    let acls = on_cluster(Operation::Alter);
+    let stopping = async {
+        let stopped = node.client(&rights)?.stop_mirror(Some(&cluster_id)).await?;
+        node.until(|image| !image.mirrors.sources.contains_key(&stopped)).await;
+        Ok(StatusCode::NO_CONTENT)
+    };
+    node.decided_by_brokers(&rights, &acls, stopping).await
 }

@@ -13,12 +13,13 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::error::ApiError;
-use crate::rights::UserRights;
+use crate::rights::{Right, UserRights};
 use crate::visible::{HIDDEN, Visible};
 use ottla_client::dead_letters::letter::{Content, LetterId, Obstacle};
 use ottla_client::dead_letters::redrive::{Progress, Redrive, Watcher};
 use ottla_client::dead_letters::scan::Scan;
 use ottla_client::options::ProducerOptions;
+use ottla_security::acl::Operation;
 use ottla_types::{TopicPartition, watch};
 
 /// The most redrives that run at the same time on one node. Each has the memory of a search.
@@ -54,14 +55,6 @@ pub(crate) struct RedriveView {
 }
 
 impl RedriveView {
-    /// Another user may have begun it.
-    pub(super) fn seen_by(mut self, visible: &Visible) -> RedriveView {
-        self.topics.retain(|topic| visible.topic(topic));
-        let reasons = self.skips.iter_mut().map(|it| &mut it.reason).chain(&mut self.reason);
-        reasons.filter(|it| !visible.text(it)).for_each(|it| HIDDEN.clone_into(it));
-        self
-    }
-
     /// For the node's log.
     pub(super) fn summary(&self) -> String {
         let RedriveView { state, reason, sent, skipped, .. } = self;
@@ -121,6 +114,23 @@ impl Job {
         self.view.lock().clone()
     }
 
+    /// Its state without the names that this user may not see. Its reasons quote dead letters, so they are
+    /// only for those who may read these.
+    pub fn seen_by(&self, visible: &Visible) -> RedriveView {
+        let mut view = self.view();
+        view.topics.retain(|topic| visible.topic(topic));
+        let mut reads = self.needs().iter().filter(|(operation, ..)| *operation == Operation::Read);
+        let may_read = reads.all(|(operation, kind, name)| visible.allows(*operation, *kind, name));
+        let reasons = view.skips.iter_mut().map(|it| &mut it.reason).chain(&mut view.reason);
+        reasons.filter(|it| !may_read || !visible.text(it)).for_each(|it| HIDDEN.clone_into(it));
+        view
+    }
+
+    /// The rights that it takes to run this redrive.
+    pub fn needs(&self) -> &[Right] {
+        self.rights.needs()
+    }
+
     fn is_running(&self) -> bool {
         !*self.is_over.borrow()
     }
@@ -147,6 +157,8 @@ impl Job {
         let ended = redrive.run(&mut scan, writing, &mut watching).await.map_err(ApiError::from);
         let revoked = watching.revoked.filter(|_| scan.position().is_some());
         let ended = revoked.map_or(ended, Err);
+        // A broker may notice a revocation first.
+        let ended = ended.map_err(|error| self.rights.naming_missing(self.needs(), error));
         self.view.lock().unsearched = scan.unsearched();
         match &ended {
             Ok(_) if scan.position().is_none() => self.end(RedriveState::Done, None),

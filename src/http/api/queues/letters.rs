@@ -1,13 +1,11 @@
 //! Lists, searches and shows the dead letters of a queue.
-//!
-//! The path does not name the topics that are read: the group's config and the letters do. So the
-//! user's rights on them are checked here.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
+use futures::TryFutureExt;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -16,7 +14,7 @@ use crate::api::search_params::{Case, SearchPlace, search_in};
 use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
-use crate::rights::{Need, UserRights};
+use crate::rights::{UserRights, on_topic};
 use crate::visible::Visible;
 use ottla_client::consumed::{ConsumedRecord, TimestampKind};
 use ottla_client::dead_letters::Permit;
@@ -146,9 +144,10 @@ pub(super) async fn scan(
     group: &str,
     (extent, filter): (Extent, &LetterFilter),
 ) -> Result<(Scan, UserRights), ApiError> {
-    rights.require_not_denied(Operation::DescribeConfigs, ResourceType::Group, group)?;
+    let rights =
+        rights.with([(Operation::DescribeConfigs, ResourceType::Group, group.to_owned())])?;
     let search = filter.search()?.map(|search| node.schemas.search_decoded(search));
-    let cluster = node.cluster()?;
+    let cluster = node.client(&rights)?;
     let Some(found) = cluster.dead_letter_topic(group).await? else {
         let message = format!(
             "group '{group}' has no dead-letter topic: its config errors.deadletterqueue.topic.name \
@@ -157,13 +156,12 @@ pub(super) async fn scan(
         return Err(ApiError::kafka(ErrorCode::ResourceNotFound, message));
     };
     let visible = Visible::of(&rights);
-    let read = |topic: &TopicName| (Operation::Read, ResourceType::Topic, topic.to_string());
     let rights =
-        rights.with([Need::Allowed(read(&found.topic))]).map_err(|it| visible.error(it))?;
+        rights.with(on_topic(Operation::Read, &found.topic)).map_err(|it| visible.error(it))?;
     let permit = rights.rights().cloned().map(|rights| -> Permit {
         Arc::new(move |operation: Operation, topic: &str| rights.current().topic(operation, topic))
     });
-    node.known_topic(found.topic.as_str())?;
+    node.known_topic(&rights, found.topic.as_str())?;
     let selection = Selection {
         topic: found.topic,
         extent,
@@ -174,7 +172,7 @@ pub(super) async fn scan(
         with_redriven: filter.redriven == Some(true),
     };
     let scan = Scan::begin(&cluster, &node.reading, selection, permit).await?;
-    let rights = rights.with([Need::NotDenied(read(scan.ledger_topic()))]);
+    let rights = rights.with(on_topic(Operation::Read, scan.ledger_topic()));
     Ok((scan, rights.map_err(|it| visible.error(it))?))
 }
 
@@ -200,11 +198,11 @@ pub(in crate::api) async fn list(
 ) -> Result<Json<LetterPage>, ApiError> {
     let limit = filter.limit.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT);
     let from = filter.page.as_deref().map(letter_id).transpose()?.unwrap_or_default();
-    let (mut scan, _) = scan(&node, rights, &id, (Extent::From(from), &filter)).await?;
+    let (mut scan, rights) = scan(&node, rights, &id, (Extent::From(from), &filter)).await?;
     let (mut letters, mut size_bytes) = (Vec::new(), 0);
     let (first, begun) = (scan.position(), node.clock.monotonic());
     while scan.position().is_some() && letters.len() < limit && size_bytes < MAX_PAGE_BYTES {
-        if let Some(letter) = scan.step().await? {
+        if let Some(letter) = node.read_within_quota(&rights, scan.step().err_into()).await? {
             let letter = view(letter, MAX_SHOWN_BYTES);
             size_bytes += letter.message.as_ref().map_or(0, Message::memory_bytes);
             letters.push(letter);
@@ -242,8 +240,9 @@ pub(in crate::api) async fn show(
     Named((id, letter)): Named<(String, String)>,
 ) -> Result<Json<LetterView>, ApiError> {
     let (letter, filter) = (letter_id(&letter)?, LetterFilter::default());
-    let (scan, _) = scan(&node, rights, &id, (Extent::One(letter), &filter)).await?;
-    let letter = view(scan.only(letter).await?, MAX_SHOWN_ALONE_BYTES);
+    let (scan, rights) = scan(&node, rights, &id, (Extent::One(letter), &filter)).await?;
+    let letter = node.read_within_quota(&rights, scan.only(letter).err_into()).await?;
+    let letter = view(letter, MAX_SHOWN_ALONE_BYTES);
     Ok(Json(letter.decoded(&mut node.schemas.reader())))
 }
 

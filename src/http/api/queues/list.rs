@@ -56,7 +56,7 @@ pub(in crate::api) async fn list(
     State(node): State<Arc<Node>>,
     visible: Visible,
 ) -> Result<Json<Queues>, ApiError> {
-    let cluster = node.cluster()?;
+    let cluster = node.own_client()?;
     let mut queues = BTreeMap::new();
     for ListedGroup { group_id, state, .. } in cluster.list_share_groups().await? {
         queues.insert(group_id.clone(), QueueSummary { group_id, state, ..Default::default() });

@@ -12,6 +12,7 @@ use crate::api::message::Data;
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::rights::UserRights;
 use crate::visible::{HIDDEN, Visible};
 use ottla_client::ClientFailure;
 use ottla_client::dead_letters::letter::LEDGER_SUFFIX;
@@ -162,7 +163,7 @@ pub(super) async fn overview(
     visible: &Visible,
     id: &str,
 ) -> Result<QueueOverview, ClientFailure> {
-    let mut overview = node.cluster()?.queue_overview(id).await?;
+    let mut overview = node.own_client()?.queue_overview(id).await?;
     overview.partitions.retain(|it| visible.topic(&it.partition.topic));
     for member in &mut overview.group.members {
         member.assignment.retain(|partition| visible.topic(&partition.topic));
@@ -187,7 +188,7 @@ pub(super) async fn unsent(node: &Node, letters: Option<&DeadLetterTopic>) -> Op
     if records.is_none() || node.image().topic(&format!("{topic}{LEDGER_SUFFIX}")).is_none() {
         return *records;
     }
-    let (cluster, selection) = (node.cluster().ok()?, Selection::of(topic.clone()));
+    let (cluster, selection) = (node.own_client().ok()?, Selection::of(topic.clone()));
     let count =
         async { Scan::begin(&cluster, &node.reading, selection, None).await?.count_unsent().await };
     tokio::time::timeout(PATIENCE, count).await.ok()?.ok()
@@ -207,9 +208,11 @@ pub(super) async fn unsent(node: &Node, letters: Option<&DeadLetterTopic>) -> Op
 )]
 pub(in crate::api) async fn show(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     visible: Visible,
     Named(id): Named<String>,
 ) -> Result<Json<QueueView>, ApiError> {
+    rights.require(Operation::Describe, ResourceType::Group, &id)?;
     let overview = overview(&node, &visible, &id).await?;
     let now = node.clock.wall();
     let unsent = unsent(&node, overview.dead_letters.as_ref()).await;

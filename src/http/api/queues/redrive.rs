@@ -18,7 +18,7 @@ use crate::api::queues::letters::{LetterFilter, letter_id, scan};
 use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named};
 use crate::node::Node;
-use crate::rights::{Need, UserRights};
+use crate::rights::{UserRights, on_topic};
 use crate::visible::Visible;
 use ottla_client::dead_letters::letter::Edit;
 use ottla_client::dead_letters::redrive::{DEFAULT_MAX_REDRIVES, DEFAULT_RATE, Redrive};
@@ -154,19 +154,17 @@ pub(in crate::api) async fn begin(
     let trusts_source = wanted.trust_source;
     let (extent, filter, redrive) = wanted.read()?;
     let reservation = node.memory.scan().await?;
-    let (mut scan, rights) = scan(&node, rights, &id, (extent, &filter)).await?;
+    let (mut scan, mut rights) = scan(&node, rights, &id, (extent, &filter)).await?;
     if trusts_source {
         scan.trust_sources();
     }
-    let ledger = scan.ledger_topic().as_str();
-    if node.image().topic(ledger).is_none() {
-        rights.require_create_not_denied(ledger)?;
+    if redrive.executes {
+        let ledger = scan.ledger_topic().as_str();
+        if node.image().topic(ledger).is_none() {
+            rights.require(Operation::Create, ResourceType::Topic, ledger)?;
+        }
+        rights = rights.with(on_topic(Operation::Write, ledger))?;
     }
-    let rights = rights.with([Need::NotDenied((
-        Operation::Write,
-        ResourceType::Topic,
-        ledger.to_owned(),
-    ))])?;
     let job = Arc::new(Job::new(&redrive, &scan, rights.for_job()));
     if !redrive.executes {
         let (clock, until) = (Arc::clone(&node.clock), node.clock.monotonic().plus(DRY_RUN_TIME));
@@ -213,12 +211,12 @@ async fn run(
 )]
 pub(in crate::api) async fn show(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     visible: Visible,
     Named(id): Named<String>,
 ) -> Result<Json<RedriveOfQueue>, ApiError> {
-    Ok(Json(RedriveOfQueue {
-        redrive: node.redrives.find(&id).map(|job| job.view().seen_by(&visible)),
-    }))
+    rights.require(Operation::Describe, ResourceType::Group, &id)?;
+    Ok(Json(RedriveOfQueue { redrive: node.redrives.find(&id).map(|job| job.seen_by(&visible)) }))
 }
 
 /// Stops a redrive. Dead letters that were already redriven stay so; the others remain dead letters.
@@ -235,12 +233,16 @@ pub(in crate::api) async fn show(
 )]
 pub(in crate::api) async fn stop(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(id): Named<String>,
 ) -> Result<StatusCode, ApiError> {
+    rights.require(Operation::Describe, ResourceType::Group, &id)?;
     let Some(job) = node.redrives.find(&id) else {
         let message = format!("this node runs no redrive of '{id}'");
         return Err(ApiError::kafka(ErrorCode::ResourceNotFound, message));
     };
+    // Whoever could have begun it may stop it.
+    rights.check(job.needs()).map_err(|error| Visible::of(&rights).error(error))?;
     job.stop();
     // It sends no further letter, even if it still waits for a broker.
     let _ = tokio::time::timeout(SOON, job.ended()).await;

@@ -120,9 +120,10 @@ pub(in crate::api) async fn list(
     Named(id): Named<String>,
     Params(params): Params<SleeperParams>,
 ) -> Result<Json<QueueSleepers>, ApiError> {
+    rights.require(Operation::Describe, ResourceType::Group, &id)?;
     let limit = params.limit.unwrap_or(DEFAULT_LIMIT).min(MAX_LIMIT);
     let after = params.page.as_deref().map(read_page).transpose()?;
-    let (cluster, topic) = (node.cluster()?, params.topic.as_deref().map(TopicName::new));
+    let (cluster, topic) = (node.client(&rights)?, params.topic.as_deref().map(TopicName::new));
     if let Some(topic) = &topic {
         rights.require(Operation::Describe, ResourceType::Topic, topic)?;
     }
@@ -164,9 +165,12 @@ pub(in crate::api) async fn list(
 )]
 pub(in crate::api) async fn show(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named((id, topic, partition, offset)): Named<(String, String, i32, i64)>,
 ) -> Result<Json<SleepOfRecord>, ApiError> {
-    let (offset, cluster) = (read_offset(offset)?, node.cluster()?);
+    rights.require(Operation::Describe, ResourceType::Group, &id)?;
+    rights.require(Operation::Describe, ResourceType::Topic, &topic)?;
+    let (offset, cluster) = (read_offset(offset)?, node.client(&rights)?);
     let topic = TopicName::new(&topic);
     cluster.share_partitions(&id, Some(&topic), Some(&[PartitionId(partition)])).await?;
     let partition = TopicPartition::new(topic, partition);

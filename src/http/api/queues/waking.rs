@@ -1,7 +1,4 @@
 //! Wakes or cancels the sleepers of a queue, or counts those that this would change.
-//!
-//! A search tells what is in records, and the path does not name their topics. So the user's rights on
-//! them are checked here.
 
 use std::sync::Arc;
 
@@ -15,13 +12,14 @@ use crate::api::search_params::{Case, SearchPlace, search_in};
 use crate::error::{ApiError, ErrorDetail, Refused};
 use crate::extract::{Body, Named};
 use crate::node::Node;
-use crate::rights::UserRights;
+use crate::rights::{UserRights, on_group, on_topic};
+use crate::visible::Visible;
 use ottla_client::shares::sleepers::{
     AlteredSleepers, SleeperAction, SleeperChange, SleeperChoice,
 };
 use ottla_record::SearchQuery;
-use ottla_security::acl::{Operation, ResourceType};
-use ottla_types::{PartitionId, TimestampMs, TopicName};
+use ottla_security::acl::Operation;
+use ottla_types::{PartitionId, TimestampMs, TopicName, TopicPartition};
 
 /// An action, and the delayed records that it applies to. Specify one of `offset`, `search` and `all`.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -156,22 +154,20 @@ pub(in crate::api) async fn change(
     Named(id): Named<String>,
     Body(wanted): Body<NewSleeperChange>,
 ) -> Result<Json<ChangedSleepers>, ApiError> {
-    let (change, cluster) = (wanted.read()?, node.cluster()?);
+    // Each leader decides for itself, so a denial would leave the change half made.
+    rights.check(&on_group(Operation::Read, &id))?;
+    wanted.topic.iter().try_for_each(|topic| rights.check(&on_topic(Operation::Read, topic)))?;
+    let (change, cluster) = (wanted.read()?, node.client(&rights)?);
     let topic = wanted.topic.as_deref().map(TopicName::new);
     let named = wanted.partition.map(|partition| vec![PartitionId(partition)]);
     let partitions = cluster.share_partitions(&id, topic.as_ref(), named.as_deref()).await?;
-    for partition in &partitions {
-        rights.require_not_denied(
-            Operation::Read,
-            ResourceType::Topic,
-            partition.topic.as_str(),
-        )?;
+    for TopicPartition { topic, .. } in &partitions {
+        rights
+            .require_read(topic)
+            .map_err(|error| Visible::of(&rights).about_topic(topic, error))?;
     }
     let _reservation = match wanted.search.is_some() {
-        true => {
-            partitions.iter().try_for_each(|it| rights.require_read(it.topic.as_str()))?;
-            Some(node.memory.scan().await?)
-        }
+        true => Some(node.memory.scan().await?),
         false => None,
     };
     let altered = cluster.alter_sleepers(&id, &partitions, &change).await?;

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use futures::future::{BoxFuture, FutureExt, ready};
 
 use crate::registry::access::Access;
+use crate::rights::UserRights;
 use ottla_schema::registry::{Change, ChangeResponse, Registry, RegistryError};
 use ottla_storage::{InlineOffload, Offload};
 
@@ -41,7 +42,11 @@ impl Access for InMemory {
         Arc::clone(&self.view.lock().unwrap())
     }
 
-    fn change(&self, change: Change) -> BoxFuture<'_, Result<ChangeResponse, RegistryError>> {
+    fn change(
+        &self,
+        _: &UserRights,
+        change: Change,
+    ) -> BoxFuture<'_, Result<ChangeResponse, RegistryError>> {
         let answer = self.change_elsewhere(change);
         self.hear();
         ready(answer).boxed()

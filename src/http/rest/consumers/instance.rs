@@ -20,7 +20,7 @@ use crate::rest::consumers::source::Source;
 use crate::rest::embedded::Decoder;
 use crate::rest::error::RestError;
 use crate::rest::schemas::SchemaReader;
-use crate::rights::UserRights;
+use crate::rights::{UserRights, on_topic};
 use crate::visible::Visible;
 use ottla_client::consumer::group::assigned::AssignedConsumer;
 use ottla_client::consumer::group::{GroupConsumer, Subscription};
@@ -87,7 +87,9 @@ impl Subscribed {
                         "these are too many topics: use a topic_pattern",
                     ));
                 }
-                topics.iter().try_for_each(|topic| rights.require_read(topic))?;
+                topics
+                    .iter()
+                    .try_for_each(|topic| rights.check(&on_topic(Operation::Read, topic)))?;
                 Ok(Subscription::Topics(topics.iter().map(|it| TopicName::new(it)).collect()))
             }
             Subscribed::Pattern(pattern) if pattern.len() > MAX_PATTERN_BYTES => {
@@ -435,7 +437,7 @@ impl Instance {
         rights: UserRights,
     ) -> Result<(), RestError> {
         let offsets = offsets.unwrap_or_else(|| self.positions());
-        offsets.keys().try_for_each(|it| rights.require_read(it.topic.as_str()))?;
+        offsets.keys().try_for_each(|it| rights.check(&on_topic(Operation::Read, &it.topic)))?;
         if offsets.is_empty() {
             return Ok(());
         }

@@ -15,8 +15,10 @@ use crate::rest::consumers::response::{ReadRequest, Records};
 use crate::rest::consumers::settings::Settings;
 use crate::rest::error::RestError;
 use crate::rest::media::Format;
+use crate::rights::{UserRights, on_group};
 use ottla_client::Cluster;
 use ottla_node::schemas::Schemas;
+use ottla_security::acl::Operation;
 use ottla_types::watch;
 
 /// The most instances.
@@ -50,6 +52,8 @@ struct Running {
 #[derive(Debug, Clone)]
 pub(super) struct Handle {
     pub format: Format,
+    /// The principal as which it reads and commits.
+    owner: String,
     commands: mpsc::Sender<Command>,
 }
 
@@ -95,6 +99,7 @@ impl Instances {
     /// Starts a consumer instance.
     pub(super) fn start(
         &self,
+        rights: &UserRights,
         (group, name): (&str, &str),
         settings: Settings,
         (cluster, schemas, memory): (Arc<Cluster>, Arc<Schemas>, Arc<Memory>),
@@ -117,14 +122,38 @@ impl Instances {
             return Err(RestError::new(50_302, message));
         }
         let (commands, received) = mpsc::channel(MAX_COMMANDS);
-        running.handles.insert(key, Handle { format: settings.format, commands });
+        running.handles.insert(
+            key,
+            Handle { format: settings.format, owner: rights.principal().to_owned(), commands },
+        );
         let instance = Instance::new(cluster, schemas, memory, settings);
         running.tasks.spawn(instance.run(received, self.is_ending.subscribe()));
         Ok(())
     }
 
     /// Finds a consumer instance of this node.
-    pub(super) fn find(&self, group: &str, name: &str) -> Result<Handle, RestError> {
+    pub(super) fn find(
+        &self,
+        rights: &UserRights,
+        group: &str,
+        name: &str,
+    ) -> Result<Handle, RestError> {
+        let handle = self.find_anybodys(rights, group, name)?;
+        if handle.owner != rights.principal() {
+            let message = "another user has created this consumer instance, and it reads as that user: \
+                           create one of your own";
+            return Err(RestError::new(40_301, message));
+        }
+        Ok(handle)
+    }
+
+    fn find_anybodys(
+        &self,
+        rights: &UserRights,
+        group: &str,
+        name: &str,
+    ) -> Result<Handle, RestError> {
+        rights.check(&on_group(Operation::Read, group))?;
         let running = self.running.lock();
         let found = running.handles.get(&(group.to_owned(), name.to_owned()));
         found.filter(|handle| !handle.commands.is_closed()).cloned().ok_or_else(|| {
@@ -137,8 +166,14 @@ impl Instances {
     }
 
     /// Ends a consumer instance, and waits until it has committed and left its group.
-    pub(super) async fn end(&self, group: &str, name: &str) -> Result<(), RestError> {
-        let handle = self.find(group, name)?;
+    pub(super) async fn end(
+        &self,
+        rights: &UserRights,
+        group: &str,
+        name: &str,
+    ) -> Result<(), RestError> {
+        // In Kafka too, Read on a group is enough to remove its members.
+        let handle = self.find_anybodys(rights, group, name)?;
         let (closed, done) = oneshot::channel();
         handle.send(Command::Close(closed)).await?;
         // An error means that it has ended by itself.

@@ -21,10 +21,11 @@ use crate::rest::consumers::settings::NewInstance;
 use crate::rest::error::RestError;
 use crate::rest::extract::{InPath, InQuery, RestBody};
 use crate::rest::media::V2;
-use crate::rights::UserRights;
+use crate::rights::{UserRights, on_group, on_topic};
 use crate::visible::Visible;
 use ottla_client::groups::offsets::{Committed, Offsets};
 use ottla_client::log_offsets::LogPoint;
+use ottla_security::acl::Operation;
 use ottla_types::random::SystemRandom;
 use ottla_types::{LeaderEpoch, Random, TopicPartition};
 
@@ -50,19 +51,22 @@ pub(super) struct Created {
 )]
 pub(super) async fn create(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     InPath(group): InPath<String>,
     base: BaseUrl,
     RestBody(new): RestBody<Option<NewInstance>>,
 ) -> Result<V2<Created>, RestError> {
+    rights.check(&on_group(Operation::Read, &group))?;
     let new = new.unwrap_or_default();
     let instance_id = new.name()?.unwrap_or_else(|| {
         let random: &dyn Random = &SystemRandom;
         format!("rest-consumer-{}-{}", node.id(), random.uuid())
     });
     node.instances.start(
+        &rights,
         (&group, &instance_id),
         new.settings(&group, &node.reading)?,
-        (node.cluster()?, Arc::clone(&node.schemas), Arc::clone(&node.memory)),
+        (node.client(&rights)?, Arc::clone(&node.schemas), Arc::clone(&node.memory)),
     )?;
     let base_uri = base.with(&["consumers", &group, "instances", &instance_id]);
     Ok(V2(Created { instance_id, base_uri }))
@@ -78,9 +82,10 @@ pub(super) async fn create(
 )]
 pub(super) async fn delete(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     InPath((group, name)): Instance,
 ) -> Result<StatusCode, RestError> {
-    node.instances.end(&group, &name).await?;
+    node.instances.end(&rights, &group, &name).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -99,7 +104,7 @@ pub(super) async fn subscribe(
     RestBody(request): RestBody<NewSubscription>,
 ) -> Result<StatusCode, RestError> {
     let request = request.read()?;
-    let instance = node.instances.find(&group, &name)?;
+    let instance = node.instances.find(&rights, &group, &name)?;
     instance.ask(|instance| Box::pin(instance.subscribe(request, rights))).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -119,10 +124,11 @@ pub(super) struct Topics {
 )]
 pub(super) async fn subscription(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     visible: Visible,
     InPath((group, name)): Instance,
 ) -> Result<V2<Topics>, RestError> {
-    let instance = node.instances.find(&group, &name)?;
+    let instance = node.instances.find(&rights, &group, &name)?;
     let mut topics =
         instance.ask(|instance| Box::pin(async { Ok(instance.subscription()) })).await?;
     topics.retain(|topic| visible.topic(topic));
@@ -139,9 +145,10 @@ pub(super) async fn subscription(
 )]
 pub(super) async fn unsubscribe(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     InPath((group, name)): Instance,
 ) -> Result<StatusCode, RestError> {
-    let instance = node.instances.find(&group, &name)?;
+    let instance = node.instances.find(&rights, &group, &name)?;
     instance
         .ask(|instance| {
             Box::pin(async {
@@ -167,10 +174,10 @@ pub(super) async fn assign(
     rights: UserRights,
     RestBody(request): RestBody<PartitionNames>,
 ) -> Result<StatusCode, RestError> {
-    let instance = node.instances.find(&group, &name)?;
+    let instance = node.instances.find(&rights, &group, &name)?;
     for request in &request.partitions {
         rights.require_read(&request.topic)?;
-        node.partition(&request.topic, request.partition)?;
+        node.partition(&rights, &request.topic, request.partition)?;
     }
     let partitions = request.topic_partitions();
     instance.ask(|instance| Box::pin(instance.assign(partitions))).await?;
@@ -187,10 +194,11 @@ pub(super) async fn assign(
 )]
 pub(super) async fn assignment(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     visible: Visible,
     InPath((group, name)): Instance,
 ) -> Result<V2<PartitionNames>, RestError> {
-    let instance = node.instances.find(&group, &name)?;
+    let instance = node.instances.find(&rights, &group, &name)?;
     let mut positions =
         instance.ask(|instance| Box::pin(async { Ok(instance.positions()) })).await?;
     positions.retain(|it, _| visible.topic(it.topic.as_str()));
@@ -221,7 +229,8 @@ pub(super) async fn records(
     rights: UserRights,
     headers: HeaderMap,
 ) -> Result<Response, RestError> {
-    let instance = node.instances.find(&group, &name)?;
+    let rights = rights.with(on_group(Operation::Read, &group))?;
+    let instance = node.instances.find(&rights, &group, &name)?;
     instance.format.check_accepted(&headers)?;
     // Negative numbers and 0 stand for the default.
     let patience = params.timeout.and_then(|ms| u64::try_from(ms).ok()).filter(|ms| *ms > 0);
@@ -252,7 +261,7 @@ pub(super) async fn commit(
     RestBody(handled): RestBody<Option<Handled>>,
 ) -> Result<V2<[(); 0]>, RestError> {
     let offsets = handled.map(|handled| handled.positions()).transpose()?;
-    let instance = node.instances.find(&group, &name)?;
+    let instance = node.instances.find(&rights, &group, &name)?;
     instance.ask(|instance| Box::pin(instance.commit(offsets, rights))).await?;
     Ok(V2([]))
 }
@@ -272,12 +281,13 @@ pub(super) struct CommittedOffsets {
 )]
 pub(super) async fn committed(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     InPath((group, name)): Instance,
     visible: Visible,
     RestBody(requested): RestBody<Option<PartitionNames>>,
 ) -> Result<V2<CommittedOffsets>, RestError> {
-    node.instances.find(&group, &name)?.ask(|_| Box::pin(async { Ok(()) })).await?;
-    let mut committed = node.cluster()?.committed_offsets(&group).await?;
+    node.instances.find(&rights, &group, &name)?.ask(|_| Box::pin(async { Ok(()) })).await?;
+    let mut committed = node.client(&rights)?.committed_offsets(&group).await?;
     committed.retain(|it, _| visible.topic(it.topic.as_str()));
     if let Some(requested) = requested.map(|requested| requested.topic_partitions()) {
         committed.retain(|partition, _| requested.contains(partition));
@@ -359,9 +369,9 @@ impl Node {
     ) -> Result<Offsets, RestError> {
         for topic_partition in &partitions {
             rights.require_read(topic_partition.topic.as_str())?;
-            self.partition(topic_partition.topic.as_str(), topic_partition.partition.0)?;
+            self.partition(rights, topic_partition.topic.as_str(), topic_partition.partition.0)?;
         }
-        let cluster = self.cluster()?;
+        let cluster = self.client(rights)?;
         // The ends first: a record that arrives in between must not be skipped.
         let mut found = cluster.log_offsets_of_all(&partitions, LogPoint::End).await?;
         if point != LogPoint::End {
@@ -379,8 +389,8 @@ impl Node {
         rights: &UserRights,
     ) -> Result<StatusCode, RestError> {
         // Positions get committed.
-        to.keys().try_for_each(|it| rights.require_read(it.topic.as_str()))?;
-        let instance = self.instances.find(group, name)?;
+        to.keys().try_for_each(|it| rights.check(&on_topic(Operation::Read, &it.topic)))?;
+        let instance = self.instances.find(rights, group, name)?;
         instance.ask(|instance| Box::pin(instance.seek(to))).await?;
         Ok(StatusCode::NO_CONTENT)
     }
