@@ -46,6 +46,11 @@ impl Visible {
         self.allows(Operation::Describe, ResourceType::Topic, name)
     }
 
+    /// The size and the traffic of a topic. Whoever may read it could add them up.
+    pub fn size_of(&self, topic: &str) -> bool {
+        self.cluster() || self.allows(Operation::Read, ResourceType::Topic, topic)
+    }
+
     pub fn group(&self, id: &str) -> bool {
         self.allows(Operation::Describe, ResourceType::Group, id)
     }

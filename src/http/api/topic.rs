@@ -117,7 +117,7 @@ pub(super) async fn show(
             &image,
             (&topic, index, partition),
             [&starts, &ends],
-            size.filter(|_| visible.cluster()),
+            size.filter(|_| visible.size_of(&name)),
         )
     });
     Ok(Json(TopicView {

@@ -54,10 +54,10 @@ struct TopicSummary {
 pub(super) async fn list(State(node): State<Arc<Node>>, visible: Visible) -> Json<Topics> {
     let activity = node.activity().await;
     let image = node.image();
-    let has_sizes = activity.silent.is_empty() && visible.cluster();
     let topics = image.topics.values().filter(|topic| visible.topic(&topic.name)).map(|topic| {
         let counts = count(topic, 0);
-        let reported = activity.topics.get(&topic.name).filter(|_| has_sizes);
+        let has_size = activity.silent.is_empty() && visible.size_of(&topic.name);
+        let reported = activity.topics.get(&topic.name).filter(|_| has_size);
         TopicSummary {
             name: topic.name.as_str().to_owned(),
             internal: topic.is_internal(),

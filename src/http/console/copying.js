@@ -4,7 +4,7 @@
 import { get, post, remove } from './api.js';
 import { ask, field } from './dialog.js';
 import { draw, h } from './dom.js';
-import { bytes, count, plural } from './format.js';
+import { count, plural, sizeOf } from './format.js';
 import { canChange, now } from './live.js';
 import { problem } from './notices.js';
 import { go, link } from './router.js';
@@ -19,7 +19,6 @@ export function copy(topic) {
     spellcheck: 'false', autocomplete: 'off',
   });
   const records = topic.partitions.reduce((sum, one) => sum + (one.end_offset - one.start_offset || 0), 0);
-  const size = topic.partitions.reduce((sum, one) => sum + (one.size_bytes ?? 0), 0);
   const withMessages = h('input', { type: 'checkbox', onchange: () => { limits.hidden = !withMessages.checked; } });
   const limits = h('p.hint', { hidden: true },
     'Messages stay in their partitions, in their order, with key, headers and time. Not copied: their offsets (they are '
@@ -31,7 +30,7 @@ export function copy(topic) {
       field('Name of the new topic', name, 'Letters, digits, dots, hyphens and underscores'),
       h('p', null, `It gets ${plural(topic.partitions.length, 'partition')}, ${
         plural(topic.partitions[0]?.replicas.length ?? 0, 'replica')} of each, and the same configuration.`),
-      h('label.check', null, withMessages, `Copy the messages too (about ${count(records)}, ${bytes(size)})`),
+      h('label.check', null, withMessages, `Copy the messages too (about ${count(records)}, ${sizeOf(topic.partitions)})`),
       limits,
     ],
     submit: async () => {

@@ -18,6 +18,12 @@ export function bytes(value) {
   return `${unit === 0 || value >= 99.95 ? Math.round(value) : value.toFixed(1)} ${UNITS[unit]}`;
 }
 
+/** The size of these partitions together. */
+export function sizeOf(partitions) {
+  const known = partitions.filter((one) => one.size_bytes != null);
+  return known.length ? bytes(known.reduce((sum, one) => sum + one.size_bytes, 0)) : 'size not known';
+}
+
 const SPANS = [['days', 86_400_000], ['h', 3_600_000], ['min', 60_000], ['s', 1000]];
 
 const two = (value) => String(value).padStart(2, '0');

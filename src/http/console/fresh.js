@@ -17,12 +17,15 @@ export function fresh(path, { signal, alert, show, gone, query, every = 5000, ev
   const key = JSON.stringify([path, query]);
   let isAsking = false;
   let isStale = false;
+  // The node logs each denial, so only the user repeats such a request.
+  let isDenied = false;
   const ask = async () => {
     isStale = true;
     if (isAsking) return;
     isAsking = true;
     while (isStale && !signal.aborted) {
       isStale = false;
+      isDenied = false;
       try {
         const data = await get(path, query, signal);
         if (signal.aborted) return;
@@ -32,6 +35,7 @@ export function fresh(path, { signal, alert, show, gone, query, every = 5000, ev
         show(data);
       } catch (error) {
         if (signal.aborted) return;
+        isDenied = error.status === 403;
         const isGone = error.status === 404;
         if (isGone) last.delete(key);
         draw(alert, (isGone && gone?.()) || problem(error, ask));
@@ -40,10 +44,10 @@ export function fresh(path, { signal, alert, show, gone, query, every = 5000, ev
     isAsking = false;
   };
   if (last.has(key)) show(last.get(key));
-  const again = soon(() => signal.aborted || ask(), 100);
+  const again = soon(() => signal.aborted || isDenied || ask(), 100);
   for (const event of events) on(event, again, signal);
   on('connection', (connected) => connected && again(), signal);
-  const timer = setInterval(() => document.hidden || isAsking || ask(), every);
+  const timer = setInterval(() => document.hidden || isAsking || isDenied || ask(), every);
   signal.addEventListener('abort', () => clearInterval(timer));
   ask();
   return ask;

@@ -6,6 +6,7 @@ import { plural } from './format.js';
 import { fresh } from './fresh.js';
 import { badge, command, empty } from './notices.js';
 import { go, keep, link } from './router.js';
+import { me } from './session.js';
 import { figure, table } from './table.js';
 
 const STATES = { stable: 'good', empty: '', dead: 'bad' };
@@ -56,7 +57,7 @@ export function show(main, { query }, signal) {
 
 function nothing(groups) {
   if (groups) return empty('No group matches');
-  return empty('No group reads from this cluster',
+  return empty(me.user ? 'There are no groups that you may see' : 'No group reads from this cluster',
     h('p', null, 'Consumers of one group share a topic’s partitions, and continue where they stopped. Start one:'),
     command('ottla console-consumer --topic orders --group bar --from-beginning'));
 }

@@ -4,12 +4,13 @@ import { get } from './api.js';
 import { draw, h } from './dom.js';
 import { problem } from './notices.js';
 import { link } from './router.js';
+import { mayOpen } from './session.js';
 
 const MOST = 12;
 
 export function jump() {
   let places = ['Overview', 'Topics', 'Groups', 'Queues', 'Cluster', 'Mirrors', 'Timeline'].map((name) =>
-    ({ name, kind: 'page', path: name === 'Overview' ? [] : [name.toLowerCase()] }));
+    ({ name, kind: 'page', path: name === 'Overview' ? [] : [name.toLowerCase()] })).filter(({ path }) => mayOpen(path[0]));
   let matches = [];
   let chosen = 0;
   const found = h('ul', { role: 'listbox', id: 'found', 'aria-label': 'Places' });

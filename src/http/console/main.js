@@ -16,8 +16,9 @@
 
 import { draw } from './dom.js';
 import * as live from './live.js';
-import { problem } from './notices.js';
+import { needs, problem } from './notices.js';
 import { start } from './router.js';
+import { mayOpen } from './session.js';
 import { arrived, dress } from './shell.js';
 import { signIn } from './signin.js';
 
@@ -53,7 +54,8 @@ async function show(place) {
     if (signal.aborted) return;
     const isFirst = main.querySelector('h1') === null;
     main.replaceChildren();
-    page.show(main, place, signal);
+    if (mayOpen(section)) page.show(main, place, signal);
+    else draw(main, needs('Describe on the Cluster'));
     // Who came by a link that is gone now goes on in the new page.
     if (!isFirst && document.activeElement === document.body) main.focus({ preventScroll: true });
   } catch (error) {

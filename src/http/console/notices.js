@@ -3,6 +3,7 @@
 import { h } from './dom.js';
 import { canChange, now } from './live.js';
 import { link } from './router.js';
+import { me } from './session.js';
 
 /** An error of the API, where it happened and in its own words. */
 export function problem(error, again) {
@@ -13,6 +14,9 @@ export function problem(error, again) {
     again && h('button', { type: 'button', onclick: again }, 'Try again'));
 }
 
+/** Stands for what the user may not see. */
+export const needs = (right) => problem({ code: 'NOT_ALLOWED', message: `that takes the right ${right}` });
+
 /** A place with nothing in it, and what to do about that. */
 export function empty(title, ...more) {
   return h('div.empty', null, h('h2', null, title), ...more);
@@ -20,7 +24,7 @@ export function empty(title, ...more) {
 
 /** What a cluster that was just started needs.  */
 export function noTopics() {
-  return empty('There are no topics yet',
+  return empty(me.user ? 'There are no topics that you may see' : 'There are no topics yet',
     canChange() && h('p', null, h('a.button', { href: link(['topics'], { new: 1 }) }, 'Create a topic')),
     h('p', null, 'A topic holds messages. In a terminal:'), command('ottla topics --create --topic orders --partitions 3'));
 }

@@ -93,7 +93,8 @@ function heading(cluster) {
   return [
     h(`h1.state.${worst}`, null, sentence),
     h('p.facts', null,
-      `${up} of ${plural(brokers.length, 'broker')} up, ${plural(topics, 'topic')}, ${plural(total, 'partition')}. `,
+      `${up} of ${plural(brokers.length, 'broker')} up, ${plural(topics, 'topic')}, ${plural(total, 'partition')}`,
+      me.may_describe_cluster ? '. ' : ' that you may see. ',
       controller.node_id == null ? 'No controller' : `Controller: node ${controller.node_id}`,
       `, term ${count(controller.term)}. Ottla ${cluster.version}.`),
     problems.length > 0 && h('ul.attention', { 'aria-live': 'polite' }, problems.map(problem)),

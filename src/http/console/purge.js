@@ -3,7 +3,7 @@
 import { ApiError, post } from './api.js';
 import { ask, field } from './dialog.js';
 import { draw, h } from './dom.js';
-import { bytes, count, plural } from './format.js';
+import { count, plural, sizeOf } from './format.js';
 
 export function purge(topic, done) {
   const { name, partitions } = topic;
@@ -43,10 +43,9 @@ export function purge(topic, done) {
 function told(chosen) {
   const known = chosen.filter((one) => one.end_offset != null);
   const records = known.reduce((sum, one) => sum + one.end_offset - one.start_offset, 0);
-  const size = chosen.reduce((sum, one) => sum + (one.size_bytes ?? 0), 0);
   return [
     h('b', null, known.length < chosen.length ? 'At least ' : 'About ', count(records), records === 1 ? ' message' : ' messages'),
-    ` in ${plural(chosen.length, 'partition')} (${bytes(size)}) will be deleted, and what arrives until then.`,
+    ` in ${plural(chosen.length, 'partition')} (${sizeOf(chosen)}) will be deleted, and what arrives until then.`,
   ];
 }
 

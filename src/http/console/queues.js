@@ -7,6 +7,7 @@ import { fresh } from './fresh.js';
 import { standing } from './groups.js';
 import { badge, command, empty } from './notices.js';
 import { go, keep, link } from './router.js';
+import { me } from './session.js';
 import { figure, table } from './table.js';
 
 export const age = (ms) => (ms == null ? '–' : lasting(ms / 1000));
@@ -57,7 +58,7 @@ export function show(main, { query }, signal) {
 
 function nothing(queues) {
   if (queues) return empty('No queue matches');
-  return empty('No topic is used as a queue',
+  return empty(me.user ? 'There are no queues that you may see' : 'No topic is used as a queue',
     h('p', null, 'The members of a share group take records one by one, and acknowledge each. Start one:'),
     command('ottla console-share-consumer --topic orders --group workers'));
 }

@@ -5,6 +5,7 @@ import { fresh } from './fresh.js';
 import { standing } from './groups.js';
 import { badge, command, empty } from './notices.js';
 import { link } from './router.js';
+import { me } from './session.js';
 import { figure, table } from './table.js';
 
 export function readers(topic, signal) {
@@ -38,7 +39,7 @@ export function readers(topic, signal) {
 }
 
 function nobody(topic) {
-  return empty('No group reads this topic',
+  return empty(me.user ? 'No group that you may see reads this topic' : 'No group reads this topic',
     h('p', null, 'It appears here once one of its members commits an offset. Start one:'),
     command(`ottla console-consumer --topic ${topic} --group bar --from-beginning`));
 }

@@ -6,7 +6,7 @@ import { get } from './api.js';
 import { jump } from './jump.js';
 import { help, listen } from './keys.js';
 import * as live from './live.js';
-import { leave, me } from './session.js';
+import { leave, mayOpen, me } from './session.js';
 import { sentence } from './story.js';
 
 const THEMES = { auto: ['light', '◐ Auto'], light: ['dark', '○ Light'], dark: ['auto', '● Dark'] };
@@ -84,8 +84,8 @@ const tell = soon(() => {
 function user() {
   byId('leave').hidden = !me.user;
   byId('leave').textContent = `Log out ${me.user}`;
-  for (const section of ['cluster', 'mirrors', 'timeline']) {
-    document.querySelector(`nav a[href="#/${section}"]`).hidden = !me.may_describe_cluster;
+  for (const anchor of document.querySelectorAll('nav[aria-label=Pages] a, #latest')) {
+    anchor.hidden = !mayOpen(anchor.hash.slice('#/'.length));
   }
 }
 

@@ -5,12 +5,12 @@ import { configs } from './configs.js';
 import { copy, follow } from './copying.js';
 import { ask, field } from './dialog.js';
 import { draw, h } from './dom.js';
-import { bytes, count, plural } from './format.js';
+import { count, plural, sizeOf } from './format.js';
 import { fresh } from './fresh.js';
 import { canChange, canChangeCluster } from './live.js';
 import { messages } from './messages.js';
 import { propose } from './moving.js';
-import { empty } from './notices.js';
+import { empty, needs } from './notices.js';
 import { partitions } from './partitions.js';
 import { producers } from './producers.js';
 import { purge } from './purge.js';
@@ -98,6 +98,8 @@ export function show(main, { path: [, name, tab = ''], query }, signal) {
       }
       if (!isFollowed) follow(name, copied, signal, renew);
       isFollowed = true;
+      // Every topic has some.
+      if (tab === 'configuration' && !topic.configs.length) draw(alert, needs(`DescribeConfigs on the Topic ${name}`));
       part.set?.(tab === 'configuration' ? topic.configs : topic.partitions);
     },
   });
@@ -115,8 +117,8 @@ function summary(topic) {
   return [
     plural(topic.partitions.length, 'partition'), ' × ',
     plural(replicas(topic), 'replica'),
-    known.length > 0 && `, ${count(records)} offsets, ${bytes(sum((partition) => partition.size_bytes))}`,
-    known.length > 0 && isTiered(topic) && ' local',
+    known.length > 0 && `, ${count(records)} offsets, ${sizeOf(known)}`,
+    known.some((partition) => partition.size_bytes != null) && isTiered(topic) && ' local',
     known.length < topic.partitions.length && `, ${plural(topic.partitions.length - known.length, 'partition')} not known`,
     own.map((config) => `, ${config.name}=${config.value}`),
   ];
