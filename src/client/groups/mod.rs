@@ -93,7 +93,7 @@ impl Cluster {
         &self,
         coordinator: &Coordinator,
     ) -> Result<Arc<BrokerClient>, ClientFailure> {
-        if !self.metadata().brokers.contains_key(&coordinator.node) {
+        if self.metadata().brokers.get(&coordinator.node) != Some(&coordinator.address) {
             self.live_brokers().await?;
         }
         self.broker(coordinator.node).await
