@@ -11,12 +11,11 @@ use crate::error::ClientFailure;
 use crate::metadata::{Metadata, PartitionMetadata, TopicMetadata};
 use crate::options::ClusterOptions;
 use ottla_net::client::{BrokerClient, ClientError, ClientOptions, Connection, introduction};
-use ottla_net::requester::Throttles;
 use ottla_net::secure::SecureNetwork;
 use ottla_net::transport::{HostPort, Network, TcpNetwork};
-use ottla_protocol::Request;
 use ottla_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
 use ottla_protocol::own::GROUP_HISTORY;
+use ottla_protocol::{ApiKey, Request};
 use ottla_types::clock::SystemClock;
 use ottla_types::{Clock, ErrorCode, Monotonic, NodeId, PartitionId, TopicName};
 
@@ -73,9 +72,15 @@ impl Cluster {
         &self.clock
     }
 
-    /// The throttle times that this client has to keep to by itself, if it acts for a user of HTTP.
-    pub(crate) fn throttles(&self) -> Option<Arc<Throttles>> {
-        self.network.caller().throttles
+    /// The time for which this client has to hold `api` back. Zero unless it acts for a user of HTTP.
+    pub(crate) fn throttle_time(&self, api: ApiKey) -> Duration {
+        self.network.caller().throttles.map_or(Duration::ZERO, |it| it.remaining(api))
+    }
+
+    pub(crate) async fn wait_for_throttle(&self, api: ApiKey) {
+        if let Some(throttles) = self.network.caller().throttles {
+            throttles.wait(api).await;
+        }
     }
 
     /// The metadata from the last answers.

@@ -113,9 +113,7 @@ impl Copying {
         let parts: Vec<_> = parts.collect();
         let mut pages = iter(parts).flatten_unordered(PARTITIONS_AT_ONCE).boxed();
         while let Some(page) = pages.try_next().await? {
-            if let Some(throttles) = cluster.throttles() {
-                throttles.wait(ApiKey::Produce).await;
-            }
+            cluster.wait_for_throttle(ApiKey::Produce).await;
             for record in page {
                 let sent = producer.send(&self.copied.to, written(record)).await;
                 // A lost batch tells more than the later error that the buffer is full.
@@ -150,6 +148,7 @@ fn pages(
         if span.start >= span.end {
             return Ok(None);
         }
+        cluster.wait_for_throttle(ApiKey::Fetch).await;
         let (records, next) = page(cluster, options, &topic_partition, &span, PAGE).await?;
         Ok(Some((records, (topic_partition, next..span.end))))
     })

@@ -15,7 +15,7 @@ use ottla_node::security::Rights;
 use ottla_types::{Clock, Monotonic};
 
 /// The most clients that nothing uses. The limits on connections, consumers and jobs bound the others.
-const MAX_IDLE: usize = 32;
+pub(super) const MAX_IDLE: usize = 32;
 
 pub(super) struct Clients {
     own: OwnClient,

@@ -48,9 +48,6 @@ const KNOWN_SOON: Duration = Duration::from_secs(2);
 /// The longest wait for a broker to tell the sizes of its logs.
 const SIZES_PATIENCE: Duration = Duration::from_secs(2);
 
-/// The time between two checks that a read is still within its quota.
-const QUOTA_CHECK: Duration = Duration::from_secs(1);
-
 pub struct Node {
     pub(super) probe: HealthProbe,
     pub(super) metrics: MetricsProbe,
@@ -214,15 +211,20 @@ impl Node {
         self.clients.own()
     }
 
+    /// False while some broker runs 0.3.0, or has no authorizer.
+    pub(super) fn do_all_brokers_authorize(&self) -> bool {
+        self.image().brokers.values().all(|it| knows_forwarded_users(&it.features))
+    }
+
     /// Runs `requests`, which use the user's client. If they are denied, the error names the missing one
-    /// of `acls`. Those decide only while some broker cannot: it runs 0.3.0, or has no authorizer.
+    /// of `acls`. Those decide only while some broker cannot.
     pub(super) async fn decided_by_brokers<T>(
         &self,
         user: &UserRights,
         acls: &[Right],
         requests: impl Future<Output = Result<T, ApiError>>,
     ) -> Result<T, ApiError> {
-        if !self.image().brokers.values().all(|it| knows_forwarded_users(&it.features)) {
+        if !self.do_all_brokers_authorize() {
             user.check(acls)?;
         }
         requests.await.map_err(|error| user.naming_missing(acls, error))
@@ -238,20 +240,5 @@ impl Node {
         throttles.check(api)?;
         throttles.wait(api).await;
         Ok(())
-    }
-
-    /// Gives up `reading` once its user's fetches are throttled for long. It has a turn that others wait for.
-    pub(super) async fn read_within_quota<T>(
-        &self,
-        user: &UserRights,
-        reading: impl Future<Output = Result<T, ApiError>>,
-    ) -> Result<T, ApiError> {
-        let mut reading = std::pin::pin!(reading);
-        loop {
-            self.clients.throttles(user).check(ApiKey::Fetch)?;
-            if let Ok(read) = tokio::time::timeout(QUOTA_CHECK, &mut reading).await {
-                return read;
-            }
-        }
     }
 }

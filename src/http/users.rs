@@ -34,6 +34,15 @@ pub(super) async fn authenticate(
     let is_open = is_about_health(&path)
         || (method.is_safe() && assets::has(&path))
         || (!method.is_safe() && path == session::PATH);
+    if !is_open && !path.starts_with("/metrics") && lacks_authorizer(&node) {
+        let message = "the brokers have ACLs, and this controller cannot check them: set \
+                       authorizer.class.name here too, or ask a broker";
+        return programs::refusal(
+            &method,
+            &path,
+            ApiError::new(StatusCode::FORBIDDEN, "NOT_ALLOWED", message),
+        );
+    }
     let Some(authenticator) = node.authenticator.as_ref().filter(|_| !is_open) else {
         return next.run(request).await;
     };
@@ -54,6 +63,14 @@ pub(super) async fn authenticate(
     };
     request.extensions_mut().insert(UserRights::of(rights));
     next.run(request).await
+}
+
+/// True on a controller that would show to everybody what all brokers guard.
+fn lacks_authorizer(node: &Node) -> bool {
+    node.authenticator.is_none()
+        && !node.live.started_with().is_broker
+        && !node.image().brokers.is_empty()
+        && node.do_all_brokers_authorize()
 }
 
 /// Tells a user who is over a quota when to try again.

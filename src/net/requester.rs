@@ -114,10 +114,14 @@ impl Throttles {
         }
     }
 
-    /// Waits until a request may be sent. Reads never fail, so an export goes on at the pace of its quota.
+    /// Waits until a request may be sent.
     pub(crate) async fn admit(&self, api: ApiKey) -> Result<(), OverQuota> {
-        if by_quota(api) != ApiKey::Fetch {
-            self.check(api)?;
+        match api {
+            // Their callers wait between pages: half a page would be charged, and never shown.
+            ApiKey::Produce | ApiKey::Fetch => return Ok(()),
+            // A search goes on at the pace of its quota.
+            ApiKey::SearchRecords => {}
+            _ => self.check(api)?,
         }
         self.wait(api).await;
         Ok(())

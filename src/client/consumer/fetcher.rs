@@ -357,10 +357,8 @@ async fn fetch_within(
     leader: NodeId,
     mut request: FetchRequest,
 ) -> Result<FetchResponse, ClientFailure> {
-    // A throttled consumer must not hold memory that others need.
-    if let Some(throttles) = cluster.throttles() {
-        throttles.wait(ApiKey::Fetch).await;
-    }
+    // First, so that a throttled consumer holds no memory that others need.
+    cluster.wait_for_throttle(ApiKey::Fetch).await;
     let mut reservation = memory.fetched.reserve(RESPONSE_BYTES).await;
     let long_poll = memory.long_polls.try_acquire().ok();
     if long_poll.is_none() {

@@ -104,10 +104,8 @@ struct Run<'a> {
 impl Run<'_> {
     async fn send_all(&mut self) -> Result<(), ClientFailure> {
         while self.scan.position().is_some() && self.report() {
-            let throttles = self.scan.cluster.throttles();
-            let throttle_time =
-                throttles.map_or(Duration::ZERO, |it| it.remaining(ApiKey::Produce));
-            if self.redrive.executes && !throttle_time.is_zero() {
+            let throttle_time = self.throttle_time();
+            if !throttle_time.is_zero() {
                 // In steps, so that the round is noted and the watcher can stop it.
                 tokio::time::sleep(throttle_time.min(ROUND_TIME)).await;
             } else if let Some(letter) = self.scan.step().await? {
@@ -121,6 +119,12 @@ impl Run<'_> {
             }
         }
         Ok(())
+    }
+
+    fn throttle_time(&self) -> Duration {
+        let [fetch, produce] =
+            [ApiKey::Fetch, ApiKey::Produce].map(|api| self.scan.cluster.throttle_time(api));
+        if self.redrive.executes { fetch.max(produce) } else { fetch }
     }
 
     fn now(&self) -> Monotonic {

@@ -37,8 +37,8 @@ const CLOCK_SKEW_MS: i64 = 1_000;
 const NODE_SKEW_MS: i64 = 3_600_000;
 const EVENTS_PER_PAGE: i32 = 1_000;
 
-/// Tells whether the user may read or write a topic. It is for a client that has more rights than its
-/// user; otherwise the brokers refuse.
+/// Tells whether the user may read or write a topic. It is for a node that acts for a user: a broker of
+/// 0.3.0 would not refuse.
 pub type Permit = Arc<dyn Fn(Operation, &str) -> bool + Send + Sync>;
 
 /// The result for one letter, unless the cluster failed.

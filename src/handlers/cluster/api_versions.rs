@@ -74,6 +74,10 @@ impl Handler for ApiVersions {
         let is_refused = matches!(claim, Some(Requester::User { .. }))
             && call.rights.is_some_and(|rights| !rights.is_node(&call.context));
         if is_refused {
+            let (principal, peer) = (&call.context.principal, call.context.peer);
+            tracing::warn!(
+                "{principal:?} at {peer} may not act for other users; if it is a node, add it to super.users"
+            );
             response.error_code = ErrorCode::ClusterAuthorizationFailed.code();
         }
         if claim.is_some_and(|claim| *call.context.requester.get_or_init(|| claim.clone()) != claim)

@@ -15,6 +15,7 @@ use crate::node::Node;
 use crate::rights::{UserRights, on_topic};
 use ottla_client::consumed::ConsumedRecord;
 use ottla_client::reading::PageSize;
+use ottla_protocol::ApiKey;
 use ottla_security::acl::Operation;
 use ottla_types::{Offset, TopicName, TopicPartition};
 
@@ -33,6 +34,7 @@ pub(super) async fn record_at(
     topic: &TopicName,
     (partition, offset): (i32, i64),
 ) -> Result<Option<ConsumedRecord>, ApiError> {
+    node.clients.throttles(rights).wait(ApiKey::Fetch).await;
     let topic_partition = TopicPartition::new(topic.as_str(), partition);
     let span = Offset(offset)..Offset(offset.saturating_add(1));
     let size = PageSize { records: 1, bytes: usize::MAX };
@@ -67,10 +69,14 @@ pub(super) async fn show(
             format!("partition {partition} of '{name}' has no message at offset {offset}");
         ApiError::new(StatusCode::NOT_FOUND, "OFFSET_OUT_OF_RANGE", message)
     };
-    let reading = node.read_within_quota(&rights, async {
+    let reading = async {
         node.partitions(&rights, &name, Some(partition))?;
-        record_at(&node, &rights, &TopicName::new(&name), (partition, offset)).await
-    });
+        node.within_quota(&rights, ApiKey::Fetch).await?;
+        let topic = TopicName::new(&name);
+        // The client's metadata may be old: a deleted topic may have had the same name.
+        node.client(&rights)?.refresh(Some(std::slice::from_ref(&topic)), false).await?;
+        record_at(&node, &rights, &topic, (partition, offset)).await
+    };
     let read = node.decided_by_brokers(&rights, &on_topic(Operation::Read, &name), reading).await;
     let record = match read {
         Err(error) if error.code == "OFFSET_OUT_OF_RANGE" => return Err(no_message()),

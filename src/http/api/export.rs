@@ -4,14 +4,15 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use futures::StreamExt;
 use futures::stream::{BoxStream, once, unfold};
+use futures::{StreamExt, TryStreamExt};
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
@@ -26,10 +27,13 @@ use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
 use crate::rights::{UserRights, on_topic};
+use ottla_net::requester::Throttles;
 use ottla_protocol::ApiKey;
 use ottla_security::acl::Operation;
 use ottla_types::{ErrorCode, TimestampMs, TopicName};
 
+/// The time between two parts of a throttled export.
+const PACE: Duration = Duration::from_secs(2);
 /// A search with at most this limit is sorted by time. With a higher limit, messages are written as
 /// they are found.
 const MOST_SORTED: usize = 1_000;
@@ -155,7 +159,7 @@ pub(super) async fn export(
 ) -> Result<Response, ApiError> {
     let rights = rights.with(on_topic(Operation::Read, &name))?;
     node.within_quota(&rights, ApiKey::Fetch).await?;
-    let held = (node.stream_slot()?, node.memory.scan().await?);
+    let held = (node.stream_slot()?, node.memory.scan(&rights).await?);
     let limit = params.limit.unwrap_or(usize::MAX);
     let messages = match params.is_search() {
         true => found(&node, &rights, &name, &params.search()?, limit).await?,
@@ -169,7 +173,7 @@ pub(super) async fn export(
         Format::Jsonl => ("application/jsonl", "jsonl", String::new()),
         Format::Csv => ("text/csv; charset=utf-8", "csv", head(separator)),
     };
-    let format = params.format;
+    let (format, throttles) = (params.format, node.clients.throttles(&rights));
     let lines = messages.map(move |messages| {
         // Kept until the stream ends, and then given back.
         let _held = &held;
@@ -189,6 +193,9 @@ pub(super) async fn export(
         }
         Ok::<_, io::Error>(Bytes::from(text))
     });
+    let lines = lines
+        .map_ok(move |lines| paced(lines, Arc::clone(&throttles)).map(Ok::<_, io::Error>))
+        .try_flatten();
     // Fused, because the compression layer polls again after the end.
     let lines = once(async { Ok(Bytes::from(first)) }).chain(lines).fuse();
     let body = Body::from_stream(lines);
@@ -198,6 +205,23 @@ pub(super) async fn export(
         (header::CONTENT_DISPOSITION, attachment(&format!("{name}.{ending}"))),
     ];
     Ok((StatusCode::OK, headers, body).into_response())
+}
+
+/// Spreads `lines` over the user's throttle time. Proxies and this node end a connection that is silent for long.
+fn paced(lines: Bytes, throttles: Arc<Throttles>) -> BoxStream<'static, Bytes> {
+    let next = |(mut rest, throttles): (Bytes, Arc<Throttles>)| async move {
+        if rest.is_empty() {
+            throttles.wait(ApiKey::Fetch).await;
+            return None;
+        }
+        let remaining = throttles.remaining(ApiKey::Fetch);
+        if !remaining.is_zero() {
+            tokio::time::sleep(remaining.min(PACE)).await;
+        }
+        let parts = usize::try_from(remaining.as_secs() / PACE.as_secs() + 1).unwrap_or(usize::MAX);
+        Some((rest.split_to(rest.len().div_ceil(parts)), (rest, throttles)))
+    };
+    unfold((lines, throttles), next).boxed()
 }
 
 type Messages = BoxStream<'static, Result<Vec<Message>, ApiError>>;

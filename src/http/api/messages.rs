@@ -232,20 +232,12 @@ pub(super) async fn read(
 ) -> Result<Json<Page>, ApiError> {
     // Of an empty topic nothing is fetched, so no broker would refuse it.
     rights.require_read(&name)?;
-    node.read_within_quota(&rights, page(&node, &rights, &name, &params)).await.map(Json)
-}
-
-async fn page(
-    node: &Node,
-    rights: &UserRights,
-    name: &str,
-    params: &PageParams,
-) -> Result<Page, ApiError> {
+    node.within_quota(&rights, ApiKey::Fetch).await?;
     let is_backwards = params.is_backwards()?;
     let limit = params.limit.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT);
-    let cluster = node.client(rights)?;
-    let partitions = node.partitions(rights, name, params.partition)?;
-    let (spans, unreadable) = spans(&cluster, partitions, params, is_backwards).await?;
+    let cluster = node.client(&rights)?;
+    let partitions = node.partitions(&rights, &name, params.partition)?;
+    let (spans, unreadable) = spans(&cluster, partitions, &params, is_backwards).await?;
     let is_alone = limit == 1 && spans.len() == 1;
     let limit = Amount { messages: limit, record_bytes: usize::MAX, memory_bytes: MAX_PAGE_BYTES };
     let reader = &PageReader {
@@ -274,7 +266,7 @@ async fn page(
     let now = node.clock.wall();
     page.messages =
         page.messages.into_iter().map(|it| it.decoded(&mut schemas).with_delay(now)).collect();
-    Ok(Page { unreadable, ..page })
+    Ok(Json(Page { unreadable, ..page }))
 }
 
 impl Node {

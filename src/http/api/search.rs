@@ -116,7 +116,7 @@ pub(super) async fn search(
     let rights = rights.with(on_topic(Operation::Read, &name))?;
     node.within_quota(&rights, ApiKey::Fetch).await?;
     let limit = params.limit.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT);
-    let reservation = node.memory.scan().await?;
+    let reservation = node.memory.scan(&rights).await?;
     let events = begin(&node, &rights, &name, &params, limit).await?;
     let finder = Arc::new(ExcerptFinder::new(&params));
     let (reader, user, topic) = (Arc::clone(&node), rights.clone(), TopicName::new(&name));

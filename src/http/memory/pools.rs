@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use crate::error::ApiError;
+use crate::rights::UserRights;
 use ottla_client::memory::{ConsumerMemory, Pool, Pressure, Reservation};
 
 const REQUEST_BYTES: usize = 16 << 20;
@@ -19,6 +20,8 @@ const FETCH_BYTES: usize = 24 << 20;
 const LONG_POLLS: usize = 12;
 /// The searches and exports that run at a time. Each reads a few MiB ahead of its client.
 const SCANS: usize = 8;
+/// Those of a throttled user last long.
+const SCANS_OF_ONE_USER: usize = SCANS / 2;
 const SCAN_BYTES: usize = 4 << 20;
 /// The responses of one route that are made at a time. Their size is known only afterwards.
 const TURNS: usize = 3;
@@ -34,6 +37,8 @@ pub(crate) struct Memory {
     pub responses: Arc<Pool>,
     pub consumers: Arc<ConsumerMemory>,
     scans: Arc<Pool>,
+    /// By principal.
+    scan_turns: Mutex<BTreeMap<String, Arc<Pool>>>,
     /// By route, so that one whose brokers do not answer holds up no other.
     turns: Mutex<BTreeMap<String, Arc<Pool>>>,
 }
@@ -52,6 +57,7 @@ impl Default for Memory {
                 pressure: Arc::clone(&pressure),
             }),
             scans: Pool::of_bytes(SCANS * SCAN_BYTES, &pressure),
+            scan_turns: Mutex::default(),
             turns: Mutex::default(),
             responses,
             pressure,
@@ -68,8 +74,16 @@ impl Memory {
     }
 
     /// Waits for the memory of a search or an export.
-    pub async fn scan(&self) -> Result<Reservation, ApiError> {
-        in_time(self.scans.reserve(SCAN_BYTES)).await
+    pub async fn scan(&self, user: &UserRights) -> Result<[Reservation; 2], ApiError> {
+        let turns = {
+            let most = if user.rights().is_some() { SCANS_OF_ONE_USER } else { usize::MAX };
+            let mut all = self.scan_turns.lock();
+            all.retain(|_, turns| Arc::strong_count(turns) > 1);
+            Arc::clone(
+                all.entry(user.principal().to_owned()).or_insert_with(|| Pool::of_turns(most)),
+            )
+        };
+        in_time(async { [turns.reserve(1).await, self.scans.reserve(SCAN_BYTES).await] }).await
     }
 }
 

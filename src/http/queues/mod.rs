@@ -2,7 +2,7 @@
 //! another one settles them. Formats and errors are those of `rest`.
 //!
 //! - `routes`: the requests; `rows`: records as JSON
-//! - `sessions`: the sessions of this node; `session`: one member of a share group, which all clients
+//! - `sessions`: the sessions of this node; `session`: one member of a share group, which a user's clients
 //!   of that group and topic share
 //! - `receipts`: who may settle which record
 

@@ -21,6 +21,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::server::BoundHttp;
 use crate::{HttpServer, Node};
+use ottla_broker::Server;
 use ottla_broker::health::Health;
 use ottla_broker::testing::Node as Broker;
 use ottla_config::HttpConfig;
@@ -44,7 +45,11 @@ impl Served {
 
     /// Starts with more settings.
     pub async fn start_with(settings: &str) -> Served {
-        let broker = Broker::start_with(seams(), settings).await;
+        Served::beside(Broker::start_with(seams(), settings).await, None).await
+    }
+
+    /// Serves the HTTP side of `controller`, or else of `broker`.
+    async fn beside(broker: Broker, controller: Option<&Server>) -> Served {
         let config = HttpConfig {
             listeners: vec![HostPort::new("127.0.0.1", 0)],
             is_default: false,
@@ -58,7 +63,9 @@ impl Served {
         let http = bound.serve(Health::of_start(&broker.server().configuration().current()));
         let served = Served { broker, http, address };
         served.responds_while_it_starts().await;
-        served.http.hand_over(Node::of(served.broker.server(), clock).unwrap());
+        served
+            .http
+            .hand_over(Node::of(controller.unwrap_or(served.broker.server()), clock).unwrap());
         served
     }
 

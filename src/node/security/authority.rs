@@ -186,12 +186,13 @@ impl Rights {
         self.is_authenticated.as_ref().is_none_or(|is_so| is_so())
     }
 
-    /// True if the client of `context` counts as a node, and so may act for other principals. No ACL makes it
-    /// one: an administrator could then put any name on a change.
+    /// True if the client of `context` counts as a node, and so may act for other principals. No ACL alone
+    /// makes it one: an administrator could then put any name on a change.
     pub fn is_node(&self, context: &RequestContext) -> bool {
         let Authority { inter_broker_listener, own_principal, .. } = &*self.authority;
         let is_broker = *context.listener == **inter_broker_listener
-            && own_principal.as_deref() == Some(self.principal());
+            && own_principal.as_deref() == Some(self.principal())
+            && self.sees_cluster(Operation::ClusterAction);
         !context.is_delegated && (self.is_super || is_broker)
     }
 

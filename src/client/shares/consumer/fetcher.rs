@@ -21,6 +21,7 @@ use crate::shares::consumer::leaders::Leaders;
 use crate::shares::consumer::membership::{Membership, may_pass};
 use crate::shares::consumer::session::Session;
 use crate::shares::consumer::settings::AcquireMode;
+use ottla_protocol::ApiKey;
 use ottla_protocol::messages::share_fetch::{ShareFetchRequest, ShareFetchResponse};
 use ottla_types::{
     Monotonic, NodeId, PartitionId, TopicId, TopicIdPartition, TopicName, TopicPartition, guarded,
@@ -141,7 +142,8 @@ impl ShareFetcher {
     async fn acquire(&mut self, wanted: usize, deadline: Monotonic, is_first: bool) -> bool {
         self.prepare().await;
         let targets = self.targets();
-        if !self.arrivals.is_empty() || targets.is_empty() {
+        let is_throttled = !self.member.cluster.throttle_time(ApiKey::ShareFetch).is_zero();
+        if !self.arrivals.is_empty() || targets.is_empty() || is_throttled {
             return false;
         }
         let memory = self.member.options.consumer.memory.clone();

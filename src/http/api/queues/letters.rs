@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
-use futures::TryFutureExt;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -20,6 +19,7 @@ use ottla_client::consumed::{ConsumedRecord, TimestampKind};
 use ottla_client::dead_letters::Permit;
 use ottla_client::dead_letters::letter::{Content, Letter, LetterId};
 use ottla_client::dead_letters::scan::{Extent, Scan, Selection};
+use ottla_protocol::ApiKey;
 use ottla_record::{Search, SearchQuery};
 use ottla_schema::reader::Reader;
 use ottla_security::acl::{Operation, ResourceType};
@@ -146,6 +146,7 @@ pub(super) async fn scan(
 ) -> Result<(Scan, UserRights), ApiError> {
     let rights =
         rights.with([(Operation::DescribeConfigs, ResourceType::Group, group.to_owned())])?;
+    node.within_quota(&rights, ApiKey::Fetch).await?;
     let search = filter.search()?.map(|search| node.schemas.search_decoded(search));
     let cluster = node.client(&rights)?;
     let Some(found) = cluster.dead_letter_topic(group).await? else {
@@ -198,11 +199,11 @@ pub(in crate::api) async fn list(
 ) -> Result<Json<LetterPage>, ApiError> {
     let limit = filter.limit.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT);
     let from = filter.page.as_deref().map(letter_id).transpose()?.unwrap_or_default();
-    let (mut scan, rights) = scan(&node, rights, &id, (Extent::From(from), &filter)).await?;
+    let (mut scan, _) = scan(&node, rights, &id, (Extent::From(from), &filter)).await?;
     let (mut letters, mut size_bytes) = (Vec::new(), 0);
     let (first, begun) = (scan.position(), node.clock.monotonic());
     while scan.position().is_some() && letters.len() < limit && size_bytes < MAX_PAGE_BYTES {
-        if let Some(letter) = node.read_within_quota(&rights, scan.step().err_into()).await? {
+        if let Some(letter) = scan.step().await? {
             let letter = view(letter, MAX_SHOWN_BYTES);
             size_bytes += letter.message.as_ref().map_or(0, Message::memory_bytes);
             letters.push(letter);
@@ -240,9 +241,8 @@ pub(in crate::api) async fn show(
     Named((id, letter)): Named<(String, String)>,
 ) -> Result<Json<LetterView>, ApiError> {
     let (letter, filter) = (letter_id(&letter)?, LetterFilter::default());
-    let (scan, rights) = scan(&node, rights, &id, (Extent::One(letter), &filter)).await?;
-    let letter = node.read_within_quota(&rights, scan.only(letter).err_into()).await?;
-    let letter = view(letter, MAX_SHOWN_ALONE_BYTES);
+    let (scan, _) = scan(&node, rights, &id, (Extent::One(letter), &filter)).await?;
+    let letter = view(scan.only(letter).await?, MAX_SHOWN_ALONE_BYTES);
     Ok(Json(letter.decoded(&mut node.schemas.reader())))
 }
 

@@ -153,7 +153,7 @@ pub(in crate::api) async fn begin(
 ) -> Result<Json<RedriveView>, ApiError> {
     let trusts_source = wanted.trust_source;
     let (extent, filter, redrive) = wanted.read()?;
-    let reservation = node.memory.scan().await?;
+    let reservation = node.memory.scan(&rights).await?;
     let (mut scan, mut rights) = scan(&node, rights, &id, (extent, &filter)).await?;
     if trusts_source {
         scan.trust_sources();
@@ -186,7 +186,7 @@ async fn run(
     group: String,
     job: Arc<Job>,
     work: (Redrive, Scan),
-    _memory: Reservation,
+    _memory: [Reservation; 2],
 ) {
     let stopping = Arc::clone(&node.stopping);
     let running = job.run(work, &node.writing, move || *stopping.borrow());

@@ -167,7 +167,7 @@ pub(in crate::api) async fn change(
             .map_err(|error| Visible::of(&rights).about_topic(topic, error))?;
     }
     let _reservation = match wanted.search.is_some() {
-        true => Some(node.memory.scan().await?),
+        true => Some(node.memory.scan(&rights).await?),
         false => None,
     };
     let altered = cluster.alter_sleepers(&id, &partitions, &change).await?;

@@ -24,12 +24,17 @@ async fn start(settings: &str) -> Served {
     served
 }
 
-/// Returns the status and the whole response; of a stream without end, its beginning.
+/// Returns the status and the whole response; of a stream that may last long, its beginning.
 async fn send(served: &Served, user: &str, request: &str, body: &str) -> (u16, String) {
-    let response = if request.ends_with("/tail") || request.ends_with("/events") {
+    let is_export = request.ends_with("/export?format=csv");
+    let response = if is_export || request.ends_with("/tail") || request.ends_with("/events") {
         let mut open = Open::begin(served, user, request, "").await;
         let head = open.until("\r\n\r\n").await;
-        if head.contains("200 OK") { head } else { open.until("}}").await }
+        match head.contains("200 OK") {
+            true if is_export => open.until("Z,").await,
+            true => head,
+            false => open.until("}}").await,
+        }
     } else {
         let kind = match request {
             _ if request.contains(" /topics/") => "vnd.kafka.json.v2+json",

@@ -1,7 +1,10 @@
 //! What a user does over HTTP throttles that user's Kafka clients, and the next HTTP request.
 
+use futures::FutureExt;
+
 use super::kafka::{KafkaUser, network_of};
 use super::*;
+use crate::rights::UserRights;
 use crate::tests::queues::{JSON, Worker};
 use crate::tests::revoking::{EVERYTHING, post_as_root};
 use ottla_net::client::{ClientOptions, Connection};
@@ -87,10 +90,66 @@ async fn throttle_cuts_no_request_in_two_and_holds_no_acknowledgement_back() {
     let response =
         send(&served, "ada", "POST /topics/out", &json!({"records": records}).to_string()).await.1;
     assert_eq!(response.matches(r#""error_code":null"#).count(), 15, "{response}");
+    let page = send(&served, "root", "GET /api/v1/topics/out/messages", "").await.1;
+    assert_eq!(page.matches(r#""offset":"#).count(), 15, "{page:.500}");
+    let mut export =
+        Open::begin(&served, "admin", "GET /api/v1/topics/out/export?format=jsonl&from=start", "")
+            .await;
+    export.until(r#""offset":0"#).await;
+    let rest = tokio::time::timeout(Duration::from_secs(2), export.until(r#""offset":14"#)).await;
+    assert!(rest.is_err(), "an export is no single request, and keeps to the quota");
     let ada = Worker(&served, format!("{JSON}{}", signed_in("ada", "secret")));
     let job = ada.fetch("").await;
     assert_eq!(ada.post("/queues/g/t/fetch", "").await.0, 429);
     assert_eq!(ada.settle("acknowledge", &job).await.0, 200);
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn requests_and_streams_wait_for_a_short_throttle_time() {
+    let served = with_large_record().await;
+    let large = "x".repeat(SIZE);
+    post_as_root(&served, "topics/t/messages", &json!({"value": {"text": large}})).await;
+    // A quota's window has 10 s, so one record is throttled for 2 s.
+    let rate = SIZE as f64 / 12.0;
+    served.with_default_quotas(&[("producer_byte_rate", rate), ("consumer_byte_rate", rate)]).await;
+    let v2 = ("POST /topics/out", json!({"records": [{"value": large}]}).to_string());
+    let v3 = format!("POST /v3/clusters/{}/topics/out/records", cluster_id(&served));
+    let v3 = (v3.as_str(), json!({"value": {"type": "STRING", "data": large}}).to_string());
+    let poll = ("GET /consumers/c/instances/i/records?timeout=30000&max_bytes=1", String::new());
+    let create =
+        ("POST /consumers/c", r#"{"name": "i", "auto.offset.reset": "earliest"}"#.to_owned());
+    let assign = (
+        "POST /consumers/c/instances/i/assignments",
+        r#"{"partitions": [{"topic": "t", "partition": 0}]}"#.to_owned(),
+    );
+    let clock = &served.broker.seams.clock;
+    for (user, requests) in [
+        ("v2", vec![&v2, &v2]),
+        ("v3", vec![&v3, &v3]),
+        ("consumer", vec![&create, &assign, &poll, &poll]),
+    ] {
+        served.with_user(user, &EVERYTHING).await;
+        let begun = clock.monotonic();
+        for (request, body) in requests {
+            let (status, response) = send(&served, user, request, body).await;
+            assert!(status < 300 && !response.contains("quota"), "{request}: {response:.500}");
+        }
+        assert!(clock.monotonic().since(begun) >= Duration::from_secs(2), "{user}");
+    }
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_user_cannot_take_all_searches_and_exports() {
+    let served = with_large_record().await;
+    let node = Arc::clone(served.http.node.get().unwrap());
+    let ada =
+        node.authenticator.as_ref().unwrap().admit(None, &[], Some("ada"), [127, 0, 0, 1].into());
+    let ada = UserRights::of(ada.await.unwrap());
+    let held: Vec<_> = (0..100).filter_map(|_| node.memory.scan(&ada).now_or_never()).collect();
+    assert!(!held.is_empty());
+    assert_eq!(send(&served, "root", "GET /api/v1/topics/t/export?format=csv", "").await.0, 200);
     served.stop().await;
 }
 
