@@ -16,7 +16,7 @@ use ottla_node::security::Rights;
 use ottla_security::ANONYMOUS;
 use ottla_security::acl::{Acl, Operation, ResourceType};
 
-const NOT_ALLOWED: &str = "NOT_ALLOWED";
+pub(super) const NOT_ALLOWED: &str = "NOT_ALLOWED";
 
 /// An operation on a resource.
 pub(super) type Right = (Operation, ResourceType, String);

@@ -12,7 +12,7 @@ use crate::connection::Peer;
 use crate::error::ApiError;
 use crate::health::is_about_health;
 use crate::node::Node;
-use crate::rights::UserRights;
+use crate::rights::{NOT_ALLOWED, UserRights};
 use crate::{assets, programs, session};
 
 /// Browsers ask their user for a name and a password when they see this.
@@ -40,7 +40,7 @@ pub(super) async fn authenticate(
         return programs::refusal(
             &method,
             &path,
-            ApiError::new(StatusCode::FORBIDDEN, "NOT_ALLOWED", message),
+            ApiError::new(StatusCode::FORBIDDEN, NOT_ALLOWED, message),
         );
     }
     let Some(authenticator) = node.authenticator.as_ref().filter(|_| !is_open) else {

@@ -13,7 +13,7 @@ use utoipa::{IntoParams, ToSchema};
 use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
-use crate::rights::{ClusterViewer, UserRights};
+use crate::rights::{ClusterViewer, NOT_ALLOWED, UserRights};
 use crate::visible::{HIDDEN, Visible};
 use ottla_client::log_sizes::LogSizes;
 use ottla_config::BalanceMode;
@@ -174,7 +174,7 @@ async fn plan(
     match planned.await {
         // A part of a plan would not do what the plan says.
         Ok(Ok(PlanView { moves, .. })) if moves.iter().any(|it| !visible.topic(&it.topic)) => {
-            Err(ApiError::new(StatusCode::FORBIDDEN, "NOT_ALLOWED", HIDDEN))
+            Err(ApiError::new(StatusCode::FORBIDDEN, NOT_ALLOWED, HIDDEN))
         }
         Ok(planned) => planned.map(Json).map_err(|error| visible.error(refusal(error))),
         Err(failed) => Err(ApiError::kafka(ErrorCode::UnknownServerError, failed.to_string())),
