@@ -177,10 +177,7 @@ pub(super) async fn export(
     let lines = messages.map(move |messages| {
         // Kept until the stream ends, and then given back.
         let _held = &held;
-        let messages = rights.current().and(messages).map_err(|error| {
-            tracing::warn!("an export was broken off: {}", error.message);
-            io::Error::other(error.message)
-        })?;
+        let messages = messages.map_err(broken_off)?;
         let mut text = String::new();
         for message in &messages {
             match format {
@@ -193,9 +190,11 @@ pub(super) async fn export(
         }
         Ok::<_, io::Error>(Bytes::from(text))
     });
-    let lines = lines
-        .map_ok(move |lines| paced(lines, Arc::clone(&throttles)).map(Ok::<_, io::Error>))
-        .try_flatten();
+    let parts =
+        lines.map_ok(move |lines| paced(lines, Arc::clone(&throttles)).map(Ok)).try_flatten();
+    // For each part: a throttled page may take minutes.
+    let lines =
+        parts.map(move |part: io::Result<Bytes>| rights.current().map_err(broken_off).and(part));
     // Fused, because the compression layer polls again after the end.
     let lines = once(async { Ok(Bytes::from(first)) }).chain(lines).fuse();
     let body = Body::from_stream(lines);
@@ -205,6 +204,11 @@ pub(super) async fn export(
         (header::CONTENT_DISPOSITION, attachment(&format!("{name}.{ending}"))),
     ];
     Ok((StatusCode::OK, headers, body).into_response())
+}
+
+fn broken_off(error: ApiError) -> io::Error {
+    tracing::warn!("an export was broken off: {}", error.message);
+    io::Error::other(error.message)
 }
 
 /// Spreads `lines` over the user's throttle time. Proxies and this node end a connection that is silent for long.

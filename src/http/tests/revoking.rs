@@ -158,6 +158,20 @@ async fn export_is_cut_off_when_its_user_loses_the_right() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn throttled_export_is_cut_off_within_a_page() {
+    let served = with_large_topic().await;
+    served.with_default_quotas(&[("consumer_byte_rate", 500.0)]).await;
+    let user = new_user(&served, 0).await;
+    let request = "GET /api/v1/topics/t/export?format=jsonl&from=start";
+    let mut export = Open::begin(&served, &user, request, "").await;
+    export.until("xxx").await;
+    READ.befall(&served, &user).await;
+    let file = export.rest().await;
+    assert!(file.len() < 500_000 && !file.ends_with("\r\n0\r\n\r\n"), "{}", file.len());
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn copy_fails_when_its_user_loses_a_right() {
     let served = with_large_topic().await;
     // The quota keeps the copies running.
