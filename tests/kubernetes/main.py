@@ -151,6 +151,22 @@ def test_default_cluster_asks_clients_and_prometheus_for_passwords_that_upgrades
         assert "kafka_server_kafkaserver_brokerstate 3" in scrape(url, prometheus).replace("{}", "")
 
 
+def test_no_broker_is_evicted_or_upgraded_while_no_controller_is_ready(folder: Path) -> None:
+    with kubernetes(folder) as release:
+        def budget() -> tuple[int, int]:
+            status = release.plane.request("GET", f"/apis/policy/v1/namespaces/{NAMESPACE}/poddisruptionbudgets/ottla-broker")["status"]
+            return status["currentHealthy"], status["disruptionsAllowed"]
+
+        release.install({"controller": {"controllerOnly": True}, "broker": {"replicaCount": 3}})
+        until("the budget to allow one disruption", lambda: budget() == (6, 1))
+        for pod in range(3):
+            release.kubelet.pods[f"ottla-controller-{pod}"].fails_probes = True
+        until("the budget to allow none", lambda: budget() == (3, 0))
+        controllers = f"/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets/ottla-controller"
+        until("no ready controller", lambda: not release.plane.request("GET", controllers)["status"].get("readyReplicas"))
+        assert "only 0 of the 3 pods of ottla-controller" in release.refused_upgrade("image.tag=released")
+
+
 def test_clients_and_nodes_sign_in_with_certificates(folder: Path) -> None:
     with kubernetes(folder) as release:
         listeners = {name: {"protocol": "SSL"} for name in ("client", "controller", "interbroker")}

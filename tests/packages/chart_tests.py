@@ -7,6 +7,7 @@ from installed import PROJECT, VERSION, need, refusal, run
 
 CHART = PROJECT / "deploy/helm/ottla"
 STORAGE = "global.defaultStorageClass=fast"
+DEDICATED = "controller.controllerOnly=true,broker.replicaCount=3"
 REFUSED = [
     ("trial=false", "the name of a storage class"),
     ("controller.replicaCount=2,trial=true", "two controllers stop when either fails"),
@@ -29,6 +30,7 @@ REFUSED = [
     (f"{STORAGE},broker.replicaCount=1,broker.decommissioned={{3}}", "take it off that list"),
     (f"{STORAGE},broker.minId=7", "counts only with controller.controllerOnly"),
     (f"{STORAGE},controller.pdb.maxUnavailable=2", "without two of three replicas"),
+    (f"{STORAGE},broker.minReadySeconds=-1", "minReadySeconds"),
     (f"{STORAGE},global.storageClass=slow", "called global.defaultStorageClass"),
     (f"{STORAGE},sasl.client.users={{prometheus}}", "another name"),
     (f"{STORAGE},listeners.client.protocol=PLAINTEXT,acl.allowEveryoneIfNoAclFound=false", "acl has no effect"),
@@ -73,6 +75,30 @@ metrics: { jmx: { enabled: true }, serviceMonitor: { enabled: true } }
     for part, count in [("log.retention.bytes=10737418240\n", 2), (r"=RULE:^CN=(\\w+)$/$1/", 2), ('storage: "1Gi"', 1), ('storage: "9Gi"', 1),
                         ("kind: PodDisruptionBudget", 1), ("shop.example 31002\n", 1), ("path: /metrics/jmx", 1), ('"ottla:next"', 4)]:
         assert rendered.count(part) == count, f"{part} stands there {rendered.count(part)} times"
+
+
+def test_chart_gives_brokers_the_controllers_min_ready_seconds_or_their_own(_: Path) -> None:
+    for values, seconds in [("trial=false", ["0", "0"]), ("controller.minReadySeconds=30", ["30", "30"]),
+                            ("controller.minReadySeconds=30,broker.minReadySeconds=0", ["0", "30"]),
+                            # As after --reuse-values from a chart without it.
+                            ("controller.minReadySeconds=null", ["0", "0"])]:
+        assert re.findall("minReadySeconds: (.*)", render(f"{DEDICATED},{values}")) == seconds, values
+
+
+def test_chart_has_one_disruption_budget_for_brokers_and_controllers(_: Path) -> None:
+    both = '"broker","controller"'
+    for values, budgets in [("trial=false", [("1", '"broker"')]), (DEDICATED, [("1", both)]),
+                            (f"{DEDICATED},broker.pdb.maxUnavailable=0", [("0", both)]),
+                            (f"{DEDICATED},controller.pdb.maxUnavailable=0,broker.pdb.maxUnavailable=1", [("0", both)]),
+                            (f"{DEDICATED},broker.pdb.create=false", [("1", '"controller"')]),
+                            (f"{DEDICATED},controller.pdb.create=false", [])]:
+        assert re.findall(r"maxUnavailable: (\d+).*?values: \[(.*?)]", render(values), re.DOTALL) == budgets, values
+
+
+def test_chart_leads_to_brokers_that_are_not_ready(_: Path) -> None:
+    service = next(it for it in render(DEDICATED).split("\n---\n") if "  name: ottla-broker-headless\n" in it)
+    for part in ["publishNotReadyAddresses: true", "name: http, port: 8080", "name: client, port: 9092"]:
+        assert part in service, service
 
 
 def test_chart_takes_the_values_in_installing_md(folder: Path) -> None:

@@ -91,11 +91,16 @@ controller:
     annotations: {}
   resources:
     requests: { cpu: 250m, memory: 512Mi }
-  # A node is ready when it has caught up. It is alive while it answers at all: a restart would not help it catch up.
+  # A node is ready when it has caught up and its peers reach it.
+  # It is alive while it answers at all: a restart would not help it catch up.
   readinessProbe: { enabled: true, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 3 }
   livenessProbe: { enabled: true, initialDelaySeconds: 10, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6 }
   terminationGracePeriodSeconds: 180
   updateStrategy: { type: RollingUpdate }
+  # How long a pod must have been ready before an upgrade restarts the next. Older Kubernetes releases ignore it here:
+  # use readinessProbe.initialDelaySeconds there.
+  minReadySeconds: 0
+  # Brokers and controllers share one budget. It has the brokers' maxUnavailable, unless the controllers' is 0.
   pdb: { create: true, maxUnavailable: 1 }
   podSecurityContext:
     enabled: true

@@ -99,12 +99,20 @@
 {{- end -}}
 
 {{- /* Kubernetes begins a roll even while a pod is down, and no disruption budget holds it back. */ -}}
+{{- $running := list -}}
+{{- $isAnyReady := false -}}
 {{- range $cluster.sets -}}
 {{- with lookup "apps/v1" "StatefulSet" $.Release.Namespace .name -}}
-{{- $ready := int .status.readyReplicas -}}
-{{- if and (gt $ready 0) (lt $ready (int .spec.replicas)) (not $values.upgradeWhileDegraded) (not $values.trial) -}}
-{{- fail (printf "only %d of the %d pods of %s are ready, and an upgrade may stop another one. Wait for them, or set upgradeWhileDegraded=true if this upgrade repairs them" $ready (int .spec.replicas) .metadata.name) -}}
+{{- $running = append $running . -}}
+{{- $isAnyReady = or $isAnyReady (gt (int .status.readyReplicas) 0) -}}
 {{- end -}}
+{{- end -}}
+{{- range $running -}}
+{{- $ready := int .status.readyReplicas -}}
+{{- /* Brokers serve while no controller is ready, but could not start again. */ -}}
+{{- $serves := ternary (gt $ready 0) $isAnyReady (eq .metadata.name $brokers.name) -}}
+{{- if and $serves (lt $ready (int .spec.replicas)) (not $values.upgradeWhileDegraded) (not $values.trial) -}}
+{{- fail (printf "only %d of the %d pods of %s are ready, and an upgrade may stop another one. Wait for them, or set upgradeWhileDegraded=true if this upgrade repairs them" $ready (int .spec.replicas) .metadata.name) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

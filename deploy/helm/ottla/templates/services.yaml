@@ -26,7 +26,7 @@ metadata: {{- include "ottla.metadata" (list $ (print .name "-headless")) | nind
     app.kubernetes.io/component: headless
 spec:
   clusterIP: None
-  # Nodes become ready by finding each other.
+  # Nodes become ready by finding each other. Tools and the console are reached by these names while no pod is ready.
   publishNotReadyAddresses: true
   selector: {{- include "ottla.selector" $ | nindent 4 }}
     app.kubernetes.io/component: {{ .role }}

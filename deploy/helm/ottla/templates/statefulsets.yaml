@@ -21,6 +21,7 @@ spec:
   serviceName: {{ .name }}-headless
   # A first node is not ready before it has met the others. Upgrades still take one pod at a time.
   podManagementPolicy: Parallel
+  minReadySeconds: {{ int $values.minReadySeconds }}
   updateStrategy: {{- toYaml $values.updateStrategy | nindent 4 }}
   selector:
     matchLabels: {{- $selector | nindent 6 }}
@@ -167,14 +168,4 @@ spec:
         storageClassName: {{ ternary "" . (eq . "-") | quote }}
         {{- end }}
   {{- end }}
-{{- if $values.pdb.create }}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata: {{- include "ottla.metadata" (list $ .name) | nindent 2 }}
-spec:
-  maxUnavailable: {{ toJson $values.pdb.maxUnavailable }}
-  selector:
-    matchLabels: {{- $selector | nindent 6 }}
-{{- end }}
 {{- end }}
