@@ -1,6 +1,7 @@
 //! The health of a node, for those who only want to know whether to send it work: load balancers,
 //! container engines, people.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ottla_config::BrokerConfig;
@@ -10,6 +11,8 @@ use ottla_log::LogDirectory;
 use ottla_metadata::{Image, MetadataSource};
 use ottla_node::background::full_directories::Fullness;
 use ottla_node::background::log_ends::lacking_logs;
+use ottla_node::background::unreachable;
+use ottla_replication::Replicas;
 use ottla_tiering::Tiering;
 use ottla_types::{NodeId, Offset, watch};
 
@@ -49,7 +52,7 @@ pub enum HealthState {
     /// The node opens its data directories and checks its logs: after a crash that can take a
     /// while.
     Starting,
-    /// The node knows no active controller, or has no metadata yet.
+    /// A controller knows no active one, or still lacks metadata, its vote or its peers' connections.
     Joining,
     /// The controller does not know this broker yet, or not any more.
     Unregistered,
@@ -57,7 +60,7 @@ pub enum HealthState {
     Fenced,
     /// In service, but a data directory has no room for records: other brokers lead.
     DiskFull,
-    /// In service, but not all of its replicas have been in sync since it came into service.
+    /// In service, but no other node may stop yet: replicas are not in sync, peers have not connected, or its vote is missing.
     CatchingUp,
     /// In service and caught up.
     Ready,
@@ -94,12 +97,41 @@ pub struct HealthProbe {
 #[derive(Clone)]
 pub(super) struct BrokerProbe {
     pub lifecycle: Arc<BrokerLifecycle>,
+    pub replicas: Arc<Replicas>,
     pub caught_up: watch::Receiver<bool>,
     pub directories: Vec<Arc<LogDirectory>>,
     pub tiering: Option<Arc<Tiering>>,
 }
 
 impl BrokerProbe {
+    /// A broker that still serves stays ready in trouble that all share: else load balancers would lead nowhere.
+    fn state(&self, lost: Option<String>) -> (HealthState, String) {
+        let Self { lifecycle, replicas, .. } = self;
+        let is_live = lifecycle.is_live();
+        let is_unreachable = lifecycle.is_unreachable();
+        let goes_on = !is_live && !is_unreachable && replicas.serves_without_controller();
+        let lost = is_unreachable.then(|| unreachable::REASON.to_owned()).or(lost);
+        let (state, caught_up) = (*lifecycle.state().borrow(), *self.caught_up.borrow());
+        match broker_state(state, is_live || goes_on, lost.clone(), self.shortage(), caught_up) {
+            (HealthState::DiskFull, reason)
+                if is_last_in_sync(&replicas.image(), replicas.node_id()) =>
+            {
+                (
+                    HealthState::Ready,
+                    format!("serves reads and deletions as the last in-sync replica, but {reason}"),
+                )
+            }
+            (HealthState::Ready, _) if goes_on => {
+                let lost = lost.unwrap_or_else(|| "none answers its heartbeats".to_owned());
+                (
+                    HealthState::Ready,
+                    format!("serves without a controller, and could not start again: {lost}"),
+                )
+            }
+            other => other,
+        }
+    }
+
     /// Describes the directories that are full.
     fn shortage(&self) -> Option<String> {
         let short = self.directories.iter().filter(|directory| !directory.is_offline());
@@ -157,17 +189,17 @@ impl HealthProbe {
         let roles = roles(self.broker.is_some(), self.is_controller);
         let lost = self.controller.reason_without_leader();
         let (state, reason) = match &self.broker {
-            Some(broker) => broker_state(
-                *broker.lifecycle.state().borrow(),
-                broker.lifecycle.is_live(),
-                lost,
-                broker.shortage(),
-                *broker.caught_up.borrow(),
-            ),
+            Some(broker) => broker.state(lost),
             None => {
                 let has_applied = self.controller.metadata().image().offset() >= Offset(0);
                 controller_state(self.controller.active_controller(), lost, has_applied)
             }
+        };
+        let (state, reason) = match (state == HealthState::Ready).then(|| self.awaited()).flatten()
+        {
+            Some(awaited) if self.broker.is_some() => (HealthState::CatchingUp, awaited),
+            Some(awaited) => (HealthState::Joining, awaited),
+            None => (state, reason),
         };
         // No reason to send clients away: it may be the controller's clock that is wrong.
         let clock = self.controller.clock_offset().filter(|offset| offset.is_large());
@@ -183,6 +215,30 @@ impl HealthProbe {
             .fold(reason, |reason, warning| format!("{}; {warning}", reason.trim_end_matches('.')));
         Health { node_id: self.node_id, roles, state, reason }
     }
+
+    /// Says what a node that has started still waits for, before the next one may stop.
+    fn awaited(&self) -> Option<String> {
+        let of_broker = self.broker.iter().flat_map(|it| it.replicas.brokers_yet_to_connect());
+        let nodes: BTreeSet<NodeId> =
+            of_broker.chain(self.controller.nodes_yet_to_connect()).collect();
+        let nodes: Vec<String> = nodes.iter().map(|node| format!("node {node}")).collect();
+        self.controller.reason_without_vote().or_else(|| {
+            (!nodes.is_empty()).then(|| {
+                format!(
+                    "waits for a connection from {}: DNS may still have this node's old address there. If that \
+                     lasts, look for a firewall or a wrong address in advertised.listeners",
+                    nodes.join(" and ")
+                )
+            })
+        })
+    }
+}
+
+/// True if `node` leads a replicated partition that no other broker could take over.
+fn is_last_in_sync(image: &Image, node: NodeId) -> bool {
+    image
+        .partitions()
+        .any(|(.., it)| it.leader == Some(node) && it.isr.len() == 1 && it.factor() > 1)
 }
 
 fn broker_state(

@@ -141,7 +141,7 @@ pub async fn connect(options: ClusterOptions) -> Result<Arc<Cluster>, ClientFail
     if let Some((node, age)) = cluster.old_metadata().await? {
         eprintln!(
             "WARN {node} has heard no active controller for {:.1} s: what it says about the cluster may be out \
-             of date, and it serves no records. See ottla metadata-quorum describe --status",
+             of date. See ottla metadata-quorum describe --status",
             age.as_secs_f64()
         );
     }

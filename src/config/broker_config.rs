@@ -78,6 +78,8 @@ pub struct BrokerConfig {
     pub session_timeout: Duration,
     /// `controller.quorum.election.timeout.ms`
     pub election_timeout: Duration,
+    /// `ottla.quorum.required`
+    pub is_quorum_required: bool,
     /// `ottla.quorum.replace.after.ms`
     pub replace_voter_after: Duration,
     /// `ottla.quorum.snapshot.entries`
@@ -224,6 +226,7 @@ impl BrokerConfig {
             heartbeat_interval,
             session_timeout,
             election_timeout: election.max(fetch_timeout),
+            is_quorum_required: values.is_true("ottla.quorum.required"),
             replace_voter_after: review.millis("ottla.quorum.replace.after.ms"),
             snapshot_entries: review.number("ottla.quorum.snapshot.entries"),
             producer_id_expiration: review.millis("producer.id.expiration.ms"),

@@ -286,6 +286,8 @@ pub static KEYS: &[Key] = key_table! {
         "How much memory holds large responses, compressed, until their clients read them.";
     "ottla.quorum.replace.after.ms" Int(0, MAX_INT), Some("60000"), ReadOnly,
         "How long a voter's old directory must have been unreachable before the same node with an empty disk takes its place.";
+    "ottla.quorum.required" Boolean, Some("false"), ReadOnly,
+        "Whether a broker stops serving when no controller has answered for a session. Otherwise it goes on with the metadata and ACLs that it has.";
     "ottla.quorum.snapshot.entries" Int(1, MAX_INT), Some("5000"), ReadOnly,
         "After how many entries of the metadata log a snapshot takes the place of those before.";
     "ottla.remote.cache.bytes" Long(1, MAX_LONG), Some("1073741824"), ClusterWide,

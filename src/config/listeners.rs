@@ -40,6 +40,13 @@ pub struct Listeners {
     pub controller: String,
 }
 
+impl Listeners {
+    /// True if the node has no broker's listener. It then needs no credentials for those of others.
+    pub fn is_controller_only(&self) -> bool {
+        self.all.iter().all(|listener| listener.is_controller)
+    }
+}
+
 /// An item of `listeners`.
 type Endpoint = (String, HostPort);
 

@@ -135,6 +135,7 @@ impl Admission {
         };
         if let Some(known) = known.filter(|known| !known.is_given_up()) {
             let address = address(&known);
+            self.peers.await_lookups(std::slice::from_ref(&address)).await;
             let found = self.client(address.clone()).who(PLACE_PATIENCE).await;
             if found
                 .is_ok_and(|it| it.directory_id == directory && it.process != self.peers.process)

@@ -1,12 +1,13 @@
 //! This node's contact with the quorum, for people. Without a majority of the controllers nothing can be
-//! decided, and brokers stop serving: none of them can tell a lost quorum from being cut off itself.
-//! What a node knows of the cluster is then as old as its last contact.
+//! decided. What a node knows of the cluster is then as old as its last contact.
 
 use std::fmt;
 use std::time::Duration;
 
 use crate::handle::Controller;
+use crate::peer::build::REVERSE_CONNECTIONS;
 use crate::raft::types::{MemberNode, address};
+use ottla_net::dns::LOOKUP_OF;
 use ottla_net::transport::HostPort;
 use ottla_types::{Monotonic, NodeId, TimestampMs};
 
@@ -20,6 +21,10 @@ pub struct Voter {
     pub address: HostPort,
     /// Time of its last answer; none if it answers now.
     pub silent_since: Option<TimestampMs>,
+    /// Why this node cannot connect to it, if that is known.
+    pub failure: Option<String>,
+    /// True if it answers with a new metadata directory, which has no vote.
+    pub has_new_disk: bool,
 }
 
 /// What this node lacks to hear the active controller. Its `Display` says so, and how to get it back.
@@ -30,6 +35,8 @@ pub struct LostContact {
     pub voters: Vec<Voter>,
     /// The address at which controllers look for this node.
     pub itself: HostPort,
+    /// False for a broker that opens all connections itself.
+    pub is_dialled: bool,
 }
 
 impl fmt::Display for LostContact {
@@ -45,30 +52,67 @@ impl LostContact {
         self.voters.iter().filter_map(|voter| Some((voter, voter.silent_since?)))
     }
 
+    /// True if too few voters answer for an election.
+    pub fn lacks_majority(&self) -> bool {
+        self.answering() <= self.voters.len() / 2
+    }
+
+    fn answering(&self) -> usize {
+        self.voters.iter().filter(|it| it.silent_since.is_none() && !it.has_new_disk).count()
+    }
+
     /// Says what is missing, without the age: that goes on.
     pub fn reason(&self) -> String {
-        let (all, needed) = (self.voters.len(), self.voters.len() / 2 + 1);
-        let answer = all - self.silent().count();
-        if answer >= needed {
-            return format!(
+        let (answer, all) = (self.answering(), self.voters.len());
+        if self.lacks_majority() {
+            let (verb, needed) = (if answer == 1 { "answers" } else { "answer" }, all / 2 + 1);
+            let are = if needed == 1 { "is" } else { "are" };
+            format!(
+                "{answer} of {all} controllers {verb}, and {needed} {are} needed. {}",
+                self.missing()
+            )
+        } else if self.is_dialled {
+            format!(
                 "{answer} of {all} controllers answer, but none reaches this node at {}. If that lasts, look \
-                 for a firewall, an expired certificate, or an address that they cannot use. After a restore of \
-                 controllers, see their logs",
+                 for a firewall, an expired certificate, a stale name in DNS, or an address that they cannot use. \
+                 After a restore of controllers, see their logs",
                 self.itself
+            )
+        } else {
+            let silent = self.silent_voters().map(|it| format!(". {it}")).unwrap_or_default();
+            format!(
+                "{answer} of {all} controllers answer, but none sends this broker metadata: see their logs{silent}"
+            )
+        }
+    }
+
+    fn silent_voters(&self) -> Option<String> {
+        let silent = self.silent().map(|(Voter { node_id, address, failure, .. }, since)| {
+            let failure = failure.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
+            format!("node {node_id} at {address} since {} UTC{failure}", since.time_of_day())
+        });
+        let silent: Vec<String> = silent.collect();
+        (!silent.is_empty()).then(|| format!("Silent: {}", silent.join(", ")))
+    }
+
+    /// Names the voters that are missing, and the remedy.
+    fn missing(&self) -> String {
+        let new = self.voters.iter().filter(|it| it.has_new_disk);
+        let mut sentences: Vec<String> = new
+            .map(|it| format!("Node {} runs on a new disk, which has no vote", it.node_id))
+            .collect();
+        let is_dns = self
+            .silent()
+            .any(|(it, _)| it.failure.as_ref().is_some_and(|it| it.starts_with(LOOKUP_OF)));
+        let cause = if is_dns { "DNS" } else { "the network to them" };
+        sentences
+            .extend(self.silent_voters().map(|it| format!("{it}. Start them, or repair {cause}")));
+        if !is_dns {
+            sentences.push(
+                "If their disks are lost, see ottla metadata-quorum --unsafe-recover".to_owned(),
             );
         }
-        let verb = if answer == 1 { "answers" } else { "answer" };
-        let silent: Vec<String> = self
-            .silent()
-            .map(|(Voter { node_id, address, .. }, since)| {
-                format!("node {node_id} at {address} since {} UTC", since.time_of_day())
-            })
-            .collect();
-        format!(
-            "{answer} of {all} controllers {verb}, and {needed} are needed. Silent: {}. Start them, or repair \
-             the network to them. If their disks are lost, see ottla metadata-quorum --unsafe-recover",
-            silent.join(", ")
-        )
+        sentences.join(". ")
     }
 }
 
@@ -141,19 +185,32 @@ impl Controller {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow();
         let membership = metrics.membership_config.membership();
-        let voters = membership.voter_ids().filter_map(|voter| membership.get_node(&voter));
+        let voters = membership.voter_ids().filter_map(|id| Some((id, membership.get_node(&id)?)));
         let mut voters: Vec<Voter> = voters
-            .map(|voter| {
+            .map(|(id, voter)| {
                 let silence = now.since(self.last_response(now, voter.node_id));
                 let ago = i64::try_from(silence.as_millis()).unwrap_or(i64::MAX);
                 let silent_since =
                     (silence > patience).then_some(TimestampMs(wall.0.saturating_sub(ago)));
-                Voter { node_id: voter.node_id, address: address(voter), silent_since }
+                let directory = match voter.node_id == self.itself.node_id {
+                    true => Some(self.directory_id()),
+                    false => self.pulse.directory(voter.node_id),
+                };
+                Voter {
+                    node_id: voter.node_id,
+                    address: address(voter),
+                    silent_since,
+                    failure: self.pulse.failure(voter.node_id),
+                    has_new_disk: directory.is_some_and(|it| it != id),
+                }
             })
             .collect();
         voters.sort_by_key(|voter| voter.node_id);
         let itself = self.reached_at(&metrics);
-        (!voters.is_empty()).then_some(LostContact { age, voters, itself })
+        let mut builds = membership.voter_ids().filter_map(|id| self.peers.builds.met(id));
+        let is_dialled =
+            self.peers.is_controller || builds.any(|it| it.newest < REVERSE_CONNECTIONS);
+        (!voters.is_empty()).then_some(LostContact { age, voters, itself, is_dialled })
     }
 
     /// Tells the log once when contact is lost, and when it is back.
@@ -161,7 +218,7 @@ impl Controller {
         match (self.lost_contact(), &was_lost) {
             (Some(lost), None) => {
                 *was_lost = Some(Monotonic(self.clock.monotonic().0.saturating_sub(lost.age)));
-                tracing::warn!("{lost}. Meanwhile brokers serve no clients");
+                tracing::warn!("{lost}. Meanwhile no leader, ISR or topic can change");
             }
             (None, Some(since)) => {
                 let lasted = self.clock.monotonic().since(*since).as_secs_f64();
@@ -190,11 +247,14 @@ mod tests {
             node_id: NodeId(id),
             address: HostPort::new(format!("c{id}"), 9093),
             silent_since: silent_since.map(TimestampMs),
+            failure: None,
+            has_new_disk: false,
         };
         let lost = |voters| LostContact {
             age: Duration::from_millis(12_340),
             voters,
             itself: HostPort::new("c1".to_owned(), 9093),
+            is_dialled: true,
         };
         let quorum = lost(vec![voter(1, None), voter(2, Some(1_500)), voter(3, Some(61_000))]);
         assert_eq!(
@@ -206,5 +266,20 @@ mod tests {
         );
         let unreached = lost(vec![voter(1, None), voter(2, None), voter(3, None)]).to_string();
         assert!(unreached.contains("none reaches this node at c1:9093"), "{unreached}");
+
+        let failure = Some(format!("{LOOKUP_OF} c2 has no answer yet"));
+        let by_dns = lost(vec![voter(1, None), Voter { failure, ..voter(2, Some(0)) }]).to_string();
+        assert!(
+            by_dns.ends_with("(the DNS lookup of c2 has no answer yet). Start them, or repair DNS"),
+            "{by_dns}"
+        );
+        let new = Voter { has_new_disk: true, ..voter(2, None) };
+        let by_disk = lost(vec![voter(1, None), new, voter(3, Some(0))]).to_string();
+        assert!(
+            by_disk.contains(
+                "2 are needed. Node 2 runs on a new disk, which has no vote. Silent: node 3"
+            ),
+            "{by_disk}"
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! The controller's interface to the rest of the broker.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -114,6 +114,10 @@ pub struct Controller {
     pub(super) route: Mutex<Option<(HostPort, Arc<PeerClient>)>>,
     /// The address at which a request to the active controller failed last.
     pub(super) missed: Mutex<Option<HostPort>>,
+    /// The leader's address by another controller's word, for a broker that gets no metadata yet.
+    pub(super) named_leader: Mutex<Option<HostPort>>,
+    /// True once all live nodes have connected to this voter.
+    pub(super) was_reached: AtomicBool,
     /// The milliseconds by which this node's clock was last found ahead, and of whose (`clocks`).
     pub(super) clock_offset: Mutex<Option<(i64, NodeId)>>,
     /// The cluster's time, and when this node learned it.
@@ -277,9 +281,8 @@ impl Controller {
         }
     }
 
-    /// Sends a broker's heartbeat to the active controller, without a retry. A broker that controllers
-    /// cannot connect to gets no metadata, so it would not learn who leads in its place: it sends none, and
-    /// is fenced.
+    /// Sends a broker's heartbeat to the active controller, without a retry. A broker that gets no
+    /// metadata would not learn who leads in its place: it sends none, and is fenced.
     pub async fn heartbeat(
         &self,
         request: BrokerHeartbeatRequest,

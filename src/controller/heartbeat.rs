@@ -92,8 +92,7 @@ pub(super) fn decide(before: Heartbeats, round: &Round, now: Monotonic) -> (Hear
         Ok(response) => after_response(before, round, response),
         Err(ErrorCode::StaleBrokerEpoch) => (before, Step::RegisterAgain),
         Err(error) => {
-            // After a session without a response it must not lead any more, so staying serves
-            // nobody.
+            // Without a controller nobody can take over, however long it stays.
             let patience = if round.is_alone { ALONE } else { before.session };
             let step = match round.wants_shutdown && now.since(before.answered) >= patience {
                 true => Step::StopWithoutController { error },

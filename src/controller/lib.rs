@@ -10,8 +10,9 @@
 //!   heartbeat, as a pure function
 //! - `confirmations`: whether a leader epoch still lasts, by the active controller; `unconfirmed`: those that wait for it
 //! - [`pulse`]: this node's requests to its witnesses (`witnesses`); [`vouching`]: its answers as a
-//!   witness of others
-//! - `suspicion`, `suspects`: the detection of dead or lost brokers and leaders of the quorum
+//!   witness of others; `beat`: the loop that drives them
+//! - `suspicion`, `suspects`: the detection of dead or lost brokers and leaders of the quorum; `probes`: the
+//!   addresses that show something about a broker
 //! - [`contact`]: what is missing while no active controller is heard, and how old the metadata is
 //! - `reach`: whether the other voters can connect to this one; `resigning`: a controller that they
 //!   cannot reach gives way
@@ -23,6 +24,8 @@
 //! - [`clocks`]: whether this node's clock agrees with the active controller's; `clock_jumps`: whether it has jumped;
 //!   `reported_times`: the time that most nodes have reached
 //! - [`peer`]: the RPC between nodes; `service`: this node's answers
+//! - `offers`: a broker opens connections for the controllers; `relay`: these send Kafka's requests on them
+//! - `readiness`: what a controller that has started still lacks
 //! - [`quorum_info`]: the quorum as DescribeQuorum shows it
 //! - [`tally`]: the counts of leader and ISR changes, by cause
 //! - `restored`: the refusal of a leader that lacks committed entries; `surveying`: of such a candidate
@@ -53,12 +56,13 @@
 //! Brokers send heartbeats to the active controller. These bypass the decision loop, so they never wait behind a
 //! commit.
 //!
-//! - A process has died if its connection ends and its port refuses a new one. The broker is fenced at once.
+//! - A process has died if all its connections end and its port refuses a new one. The broker is fenced at once. Only
+//!   the address between nodes counts, and a pure broker's only if it has accepted before (`probes`).
 //! - A silent broker is fenced when its session ends, after 2 s (`broker.session.timeout.ms`). If it turns out to be
 //!   alive, its next session is twice as long, up to 9 s. Later that shrinks again.
 //! - Fencing moves the broker's leaderships to in-sync replicas, in the same entry.
-//! - A broker whose heartbeats were not answered for a whole session stops serving as leader by itself. So it has
-//!   stopped when it is fenced.
+//! - A broker whose heartbeats were not answered for a whole session leads only where all possible successors
+//!   confirm that (rule `outage`).
 //!
 //! # Machines that vanish
 //!
@@ -71,7 +75,7 @@
 //!    meantime, they are never sent (`handlers::leadership`).
 //! 3. If the controller has not heard a broker for 200 ms, it dials the broker's machine and asks the broker's
 //!    witnesses (`suspicion`).
-//! 4. If the machine accepts the connection, the process is only paused, and keeps its session.
+//! 4. If the machine accepts and the broker's own connections are open, the process is only paused, and keeps its session.
 //! 5. If no witness has heard the broker either, they promise not to vouch for it (`vouching`). The broker is fenced
 //!    when the last answer on which it may rely has expired. By then it has stopped answering by itself.
 //! 6. A witness that restarts forgets its promises. So a broker counts its answers only once the controller has
@@ -83,6 +87,7 @@
 //! - It has fewer than two witnesses besides itself, and so does not depend on them.
 //! - The controller has not heard it since the quorum's members last changed.
 //! - A witness has heard that it depends on none.
+//! - Its connections are open, and a firewall keeps the controller from dialling it.
 //!
 //! Voters replace a silent leader of the quorum in the same way. They take turns, so that they do not split the vote.
 //! `membership::leaving` says how a voter that is being removed still helps to elect.
@@ -121,6 +126,7 @@
 //! The copy's first controller writes the new id into the metadata.
 
 pub mod admission;
+mod beat;
 mod clock_jumps;
 pub mod clocks;
 #[cfg(test)]
@@ -128,6 +134,8 @@ mod cluster_tests;
 mod confirmations;
 pub mod contact;
 pub mod decision;
+#[cfg(test)]
+mod firewall_tests;
 pub mod formation;
 pub mod handle;
 mod heartbeat;
@@ -137,13 +145,17 @@ pub mod lifecycle;
 pub mod liveness;
 pub mod machine;
 pub mod membership;
+mod offers;
 #[cfg(test)]
 mod operator_tests;
 pub mod peer;
+mod probes;
 pub mod pulse;
 pub mod quorum_info;
 pub mod raft;
 mod reach;
+mod readiness;
+mod relay;
 mod reported_times;
 mod resigning;
 mod restored;
@@ -175,6 +187,7 @@ pub use peer::Build;
 pub use peer::message::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, QuorumChange};
 pub use quorum_info::{QuorumInfo, QuorumMember};
 pub use raft::types::MemberNode;
+pub use relay::RelayNetwork;
 pub use seeds::Bootstrap;
 pub use start::{
     ControllerOptions, Environment, METADATA_TOPIC, METADATA_TOPIC_ID, RaftTimings, StartError,

@@ -1,7 +1,7 @@
 //! The broker's side of its life in the cluster. It registers, sends heartbeats, asks to be
 //! unfenced once its logs are loaded and it knows its own registration, and shuts down in order. A
 //! broker whose last answered heartbeat was sent longer ago than its session may have been given up
-//! by the controller: it must stop answering as a leader until it is heard again.
+//! by the controller: it then leads only where its replicas confirm that (rule `outage`).
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -130,6 +130,7 @@ struct Wishes {
     logs_loaded: bool,
     stop: bool,
     register_again: bool,
+    is_unreachable: bool,
 }
 
 /// The controller's last answers.
@@ -208,11 +209,34 @@ impl BrokerLifecycle {
 
     /// True if the controller cannot have given this broker up: the last heartbeat that it answered
     /// was sent within the session, and the answer was not that the broker is fenced. The metadata
-    /// that deposes a fenced broker may arrive later than that answer. A broker that is not live
-    /// must not answer as leader or coordinator; a live one has to wait for [`Self::may_answer`]
-    /// before it answers.
+    /// that deposes a fenced broker may arrive later than that answer. A live broker has to wait for
+    /// [`Self::may_answer`] before it answers.
     pub fn is_live(&self) -> bool {
         self.shared.is_live()
+    }
+
+    /// Returns the age of the last answered heartbeat; none if the answer was that the broker is fenced.
+    pub fn session_age(&self) -> Option<Duration> {
+        let sent = self.shared.heard.lock().sent?;
+        Some(self.now().since(sent))
+    }
+
+    pub fn session_timeout(&self) -> Duration {
+        self.shared.session
+    }
+
+    /// True if the controller has said since then that this broker is fenced.
+    pub fn was_fenced_since(&self, time: Monotonic) -> bool {
+        self.shared.heard.lock().given_up.is_some_and(|at| at >= time)
+    }
+
+    /// A broker to which no other can connect sends no heartbeats, and so is fenced.
+    pub fn set_unreachable(&self, is_unreachable: bool) {
+        self.shared.wishes.lock().is_unreachable = is_unreachable;
+    }
+
+    pub fn is_unreachable(&self) -> bool {
+        self.shared.wishes.lock().is_unreachable
     }
 
     /// Tells whether a leader or coordinator here may send its answer to a request of the time
@@ -230,6 +254,7 @@ impl BrokerLifecycle {
         if now <= ends {
             (self.is_vouched_for)().then_some(true)
         } else if ends < received_at {
+            // Each partition has refused the request, or has asked its replicas.
             Some(true)
         } else {
             (now > ends.plus(self.shared.session)).then_some(false)
@@ -475,7 +500,10 @@ async fn send_heartbeat<L: ControllerChannel>(
         wants_shutdown: wishes.stop,
     };
     let sent = shared.clock.monotonic();
-    let result = link.heartbeat(request, options.heartbeat * 2).await;
+    let result = match wishes.is_unreachable && !wishes.stop {
+        true => Err(ErrorCode::NetworkException),
+        false => link.heartbeat(request, options.heartbeat * 2).await,
+    };
     Round {
         sent,
         result,

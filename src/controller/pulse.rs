@@ -14,7 +14,7 @@ use crate::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
 use crate::raft::types::{MemberNode, address};
 use crate::witnesses::Witnesses;
 use ottla_net::transport::HostPort;
-use ottla_types::{Clock, IncarnationId, Monotonic, NodeId};
+use ottla_types::{Clock, DirectoryId, IncarnationId, Monotonic, NodeId};
 
 /// Interval between two looks for silent nodes.
 pub const LOOK: Duration = Duration::from_millis(25);
@@ -62,6 +62,8 @@ struct State {
     witnesses: Witnesses,
     /// Time of each witness's last answer, whatever it was.
     answered: BTreeMap<NodeId, Monotonic>,
+    /// The directory that each witness had at the last request, or the failure if it is more than silence.
+    found: BTreeMap<NodeId, Result<DirectoryId, Option<String>>>,
     /// Send time of the last request with which each witness agreed.
     vouched: BTreeMap<NodeId, Monotonic>,
     /// Time until which this node may rely on any of these answers.
@@ -107,6 +109,16 @@ impl Pulse {
     /// Returns the time of that voter's last answer, whatever it was.
     pub fn answered(&self, node: NodeId) -> Option<Monotonic> {
         self.state.lock().answered.get(&node).copied()
+    }
+
+    /// Says why the last request to that voter failed, if it was more than silence.
+    pub(crate) fn failure(&self, node: NodeId) -> Option<String> {
+        self.state.lock().found.get(&node)?.clone().err()?
+    }
+
+    /// Returns the metadata directory with which that node answers.
+    pub(crate) fn directory(&self, node: NodeId) -> Option<DirectoryId> {
+        self.state.lock().found.get(&node)?.as_ref().ok().copied()
     }
 
     /// Takes over the quorum's voters. Looks for a witness that does not answer at both of its addresses
@@ -245,6 +257,21 @@ impl VouchCall {
         if matches!(response, Err(PeerError::TooOld { .. })) {
             response = self.client.call_whom(&PeerRequest::Ping, PATIENCE).await;
         }
+        let response = response.map_err(|error| match error {
+            PeerError::Unreachable { reason, .. } | PeerError::Refused { reason, .. } => {
+                Some(reason)
+            }
+            _ => None,
+        });
+        // A stale name may lead to any node, even to this one.
+        let response =
+            response.and_then(|(witness, response)| match witness.node_id == self.node {
+                true => Ok((witness, response)),
+                false => Err(Some(format!("node {} answers there", witness.node_id))),
+            });
+        let found =
+            response.as_ref().map(|(witness, _)| witness.directory_id).map_err(Clone::clone);
+        self.state.lock().found.insert(self.node, found);
         let Ok((witness, response)) = response else { return };
         let now = self.clock.monotonic();
         self.peers.round_trips.note(self.node, sent, now);

@@ -103,6 +103,10 @@ impl PeerService for ControllerService {
         })
     }
 
+    fn park(&self, peer: DirectoryId, stream: BoxStream) -> BoxFuture<'_, std::io::Result<()>> {
+        Box::pin(self.controller.peers.reverse.park(peer, stream))
+    }
+
     fn closed(&self, peer: &Hello) {
         self.controller.leadership.note_broken(peer.node_id);
         if peer.kind == Kind::Requests && self.controller.is_active() {
@@ -135,7 +139,7 @@ impl ControllerService {
             (Some(ours), Some(theirs)) if ours != *theirs => {
                 Err(format!("this node belongs to cluster {ours}, not to {theirs}"))
             }
-            (None, Some(theirs)) if hello.kind != Kind::Requests => {
+            (None, Some(theirs)) if matches!(hello.kind, Kind::Raft | Kind::Snapshot) => {
                 *controller.leader_cluster_id.lock() = Some(theirs.clone());
                 Ok(())
             }
@@ -291,11 +295,12 @@ impl Controller {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow();
         let mut members = metrics.membership_config.membership().nodes();
-        members.any(|(member, node)| {
-            node.host == address.host
-                && node.port == address.port
-                && self.is_controller(&metrics, *member)
-        })
+        self.named_leader.lock().as_ref() == Some(address)
+            || members.any(|(member, node)| {
+                node.host == address.host
+                    && node.port == address.port
+                    && self.is_controller(&metrics, *member)
+            })
     }
 
     async fn carry_out(&self, id: Option<Uuid>, submission: Submission) -> PeerResponse {

@@ -9,9 +9,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use futures::FutureExt;
-use openraft::network::RPCOption;
-use openraft::raft::AppendEntriesRequest;
-use openraft::{Config, RaftNetwork, SnapshotPolicy};
+use openraft::{Config, SnapshotPolicy};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -23,9 +21,10 @@ use crate::leadership::ControllerLeadership;
 use crate::liveness::LivenessOptions;
 use crate::machine::{self, Command, Liveness};
 use crate::membership::{Membership, MembershipOptions};
+use crate::peer::members::Members;
 use crate::peer::message::QuorumChange;
 use crate::peer::{Build, Builds, PeerClientOptions, Presence, RoundTrips};
-use crate::pulse::{self, Pulse};
+use crate::pulse::Pulse;
 use crate::quorum_info;
 use crate::raft::contacts::Contacts;
 use crate::raft::history::History;
@@ -56,9 +55,6 @@ pub const METADATA_TOPIC_ID: TopicId = ottla_log::METADATA_TOPIC_ID;
 
 /// Interval at which the decision loop is asked to do what is due.
 const TICK_COMMAND: Duration = Duration::from_secs(1);
-
-/// Once in so many looks a voter makes sure that its connections to the others are open.
-const WARMED_EVERY: u64 = 40;
 
 /// Time for which a new cluster waits for members that its first controller has not met yet.
 const MEETING: Duration = Duration::from_secs(2);
@@ -178,6 +174,8 @@ impl Links {
             connect_timeout: CONNECT_TIMEOUT,
             builds: Arc::new(Builds::of(options.build.clone())),
             metadata: Arc::clone(metadata),
+            members: Members::new(voters),
+            reverse: Default::default(),
         });
         let contacts = Arc::new(Contacts::new(Arc::clone(&clock)));
         let pace = Arc::new(Pace::new(round_trips));
@@ -239,6 +237,7 @@ impl Controller {
         )
         .await
         .map_err(|error| StartError::Raft(error.to_string()))?;
+        peers.members.follow(&raft);
 
         let (commands, queue) = mpsc::channel(QUEUE_COMMANDS);
         let leadership = Arc::new(ControllerLeadership::new(
@@ -298,6 +297,8 @@ impl Controller {
             peers,
             route: Mutex::default(),
             missed: Mutex::default(),
+            named_leader: Mutex::default(),
+            was_reached: false.into(),
             clock_offset: Mutex::default(),
             agreed_time: Mutex::default(),
             jump_guard: Mutex::default(),
@@ -357,6 +358,7 @@ impl Controller {
         self.supervise("pulse", Controller::beat(Arc::downgrade(self)));
         let (this, unconfirmed) = (Arc::downgrade(self), Arc::clone(&self.unconfirmed));
         self.supervise("confirmations", Controller::request_confirmations(this, unconfirmed));
+        self.supervise("offers", Controller::offer_connections(Arc::downgrade(self)));
         self.supervise("clocks", Controller::watch_clocks(Arc::downgrade(self)));
     }
 
@@ -537,87 +539,6 @@ impl Controller {
             let controller = Arc::clone(self);
             self.spawn(async move {
                 controller.membership.finish_joint_change(&controller.raft).await;
-            });
-        }
-    }
-
-    /// Keeps a voter's connections to the others open, for when it stands for election.
-    fn warm_up(&self, tasks: &mut JoinSet<()>) {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow();
-        if metrics.state != openraft::ServerState::Follower {
-            return;
-        }
-        let membership = metrics.membership_config.membership();
-        for voter in membership.voter_ids().filter(|voter| *voter != metrics.id) {
-            if let Some(node) = membership.get_node(&voter) {
-                let member = self.raft_network.to(voter, node);
-                tasks.spawn(async move { member.warm_up().await });
-            }
-        }
-    }
-
-    /// Asks this node's witnesses to vouch for it, and looks for silent nodes.
-    async fn beat(this: std::sync::Weak<Self>) {
-        let mut looks = tokio::time::interval(pulse::LOOK);
-        looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let mut questions = JoinSet::new();
-        for look in 0_u64.. {
-            looks.tick().await;
-            let Some(controller) = this.upgrade() else { return };
-            controller.look_for_the_silent();
-            if look.is_multiple_of(pulse::LOOKS_PER_BEAT) {
-                while questions.try_join_next().is_some() {}
-                if controller.is_active() {
-                    controller.contacts.note_led();
-                }
-                controller.resign_if_unreached();
-                controller.pulse.beat(&mut questions);
-                controller.keep_followers(&mut questions);
-            }
-            if look.is_multiple_of(WARMED_EVERY) {
-                controller.warm_up(&mut questions);
-                let metrics = controller.raft.metrics();
-                let metrics = metrics.borrow();
-                let membership = metrics.membership_config.membership();
-                // Before this node is a member, it knows only the configured voters.
-                if membership.voter_ids().next().is_some() {
-                    let voters = membership.voter_ids();
-                    controller.pulse.follow(voters.filter_map(|voter| membership.get_node(&voter)));
-                }
-            }
-        }
-    }
-
-    /// Sends heartbeats to voters that have not heard from this leader lately. openraft sends a
-    /// member one request after another, so one that is far away, or receives something large,
-    /// would hear nothing for a while and stand for election.
-    fn keep_followers(&self, tasks: &mut JoinSet<()>) {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow();
-        if !leads(&metrics) {
-            return;
-        }
-        let (now, membership) = (self.clock.monotonic(), metrics.membership_config.membership());
-        for voter in membership.voter_ids().filter(|voter| *voter != metrics.id) {
-            let is_kept = self
-                .contacts
-                .followed(voter)
-                .is_some_and(|heard| now.since(heard) < pulse::BEAT * 2);
-            let Some(node) = membership.get_node(&voter).filter(|_| !is_kept) else { continue };
-            let mut member = self.raft_network.to(voter, node);
-            let (vote, entries) = (metrics.vote, Vec::new());
-            let sign =
-                AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: None };
-            let raft = self.raft.clone();
-            tasks.spawn(async move {
-                // A leader that hangs, for instance on its disk, must not be kept as the leader.
-                let checking = tokio::time::timeout(pulse::BEAT * 2, raft.is_initialized());
-                if !matches!(checking.await, Ok(Ok(true))) {
-                    return;
-                }
-                // openraft learns of a higher vote by its own messages.
-                let _ = member.append_entries(sign, RPCOption::new(pulse::BEAT)).await;
             });
         }
     }

@@ -10,10 +10,14 @@ use crate::handle::Controller;
 use crate::peer::PeerError;
 use crate::raft::network::MemberNetwork;
 use crate::raft::survey::{Commit, Survey};
+use crate::raft::types::address;
 use ottla_types::{DirectoryId, Monotonic, NodeId};
 
 /// Time limit for an answer. A silent member delays an election by this, if that needs the starting voter.
 const PATIENCE: Duration = Duration::from_secs(1);
+
+/// A broker has to connect to this node first, perhaps after a new DNS lookup.
+const OBSERVER_PATIENCE: Duration = Duration::from_secs(2);
 
 /// A member takes this node for a copy of its last process until that has been silent for a second. So one
 /// that refuses this node is asked this often, with pauses.
@@ -27,6 +31,7 @@ const EXPLAIN_EVERY: Duration = Duration::from_secs(15);
 struct Member {
     node_id: NodeId,
     network: MemberNetwork,
+    patience: Duration,
     /// True if a candidate needs its unapplied entries too.
     counts_whole_log: bool,
 }
@@ -46,12 +51,18 @@ impl Controller {
         let (mut place_is_ours, clock) =
             (controller.place_is_ours.subscribe(), Arc::clone(&controller.clock));
         let is_restored = controller.directory.restore_marker().is_some();
+        let peers = Arc::clone(&controller.peers);
         drop(controller);
         // From then on openraft's metrics show the members.
         if place_is_ours.wait_for(|is_ours| *is_ours).await.is_err() {
             return;
         }
         let mut members = this.upgrade().map(|it| it.members_to_ask()).unwrap_or_default();
+        if !members.is_empty() {
+            let all =
+                peers.members.voters().into_values().chain(peers.members.observers().into_values());
+            peers.await_lookups(&all.map(|it| address(&it)).collect::<Vec<_>>()).await;
+        }
         loop {
             let began = clock.monotonic();
             let requests = members.into_iter().map(|member| ask(member, &history.survey));
@@ -109,6 +120,11 @@ impl Controller {
         let members = others.map(|(id, node)| Member {
             node_id: node.node_id,
             network: self.raft_network.to(*id, node),
+            patience: if members.voter_ids().any(|it| it == *id) {
+                PATIENCE
+            } else {
+                OBSERVER_PATIENCE
+            },
             // A broker cannot lead, so an uncommitted entry of its own would block every election.
             counts_whole_log: is_restored && members.voter_ids().any(|voter| voter == *id),
         });
@@ -158,8 +174,7 @@ impl Controller {
     /// Says which committed entry this node lacks, if no leader is there to send it although a majority runs.
     fn lacking_commit(&self) -> Option<String> {
         let Commit { entry, node_id } = self.history.survey.lacked_by(self.history.last())?;
-        let has_majority =
-            self.lost_contact().is_none_or(|it| it.silent().count() * 2 < it.voters.len());
+        let has_majority = self.lost_contact().is_none_or(|it| !it.lacks_majority());
         (has_majority && self.contacts.leaderless() >= EXPLAIN_AFTER).then(|| {
             format!(
                 "node {node_id} has the committed entry {} of term {}, which controller {} lacks: it elects \
@@ -174,7 +189,7 @@ impl Controller {
 /// Returns the member if it has not answered.
 async fn ask(member: Member, survey: &Survey) -> Option<Member> {
     for _ in 0..ATTEMPTS {
-        match member.network.marks(PATIENCE).await {
+        match member.network.marks(member.patience).await {
             Ok(marks) => {
                 let needed =
                     marks.map(|it| [it.applied, it.last.filter(|_| member.counts_whole_log)]);

@@ -1,22 +1,34 @@
 //! The nodes that may be gone.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_types::{Monotonic, NodeId};
+use ottla_net::HostPort;
+use ottla_types::{IncarnationId, Monotonic, NodeId};
 
 /// The nodes that are being looked for, each by only one task.
 #[derive(Debug, Default)]
 pub struct Suspects {
     pub(super) brokers: BTreeSet<NodeId>,
     #[cfg(test)]
-    looked_for: std::collections::BTreeMap<NodeId, u32>,
+    looked_for: BTreeMap<NodeId, u32>,
     /// The term in which this node is about to replace the leader.
     pub(super) succession: Option<u64>,
     /// The last leader whose machine did not answer, and the time at which that was found out.
     pub(super) lost_leader: Option<(NodeId, Monotonic)>,
+    /// Each broker's last process, with the address that has accepted for it (`probes`).
+    pub(super) probed: BTreeMap<NodeId, (IncarnationId, Option<HostPort>)>,
 }
 
 impl Suspects {
+    /// Records that a task probes that process. Returns false if one does already, or has.
+    pub(super) fn begin_probing(&mut self, node: NodeId, process: IncarnationId) -> bool {
+        let is_new = self.probed.get(&node).is_none_or(|(known, _)| *known != process);
+        if is_new {
+            self.probed.insert(node, (process, None));
+        }
+        is_new
+    }
+
     /// Records that a task looks for the broker. Returns false if one does already.
     pub(super) fn begin(&mut self, node: NodeId) -> bool {
         let begins = self.brokers.insert(node);

@@ -25,9 +25,9 @@ use ottla_types::{DirectoryId, Monotonic, NodeId};
 /// Time limit for dialling a broker that may be dead.
 const DIAL_PATIENCE: Duration = Duration::from_secs(1);
 
-/// Pauses before each attempt to dial it: a dying process may close its connections before its
-/// listeners.
-const DIAL_PAUSES_MS: [u64; 4] = [0, 20, 100, 300];
+/// Pauses before each attempt to dial it: a dying process closes its connections and
+/// listeners one after another.
+const DIAL_PAUSES_MS: [u64; 5] = [0, 3, 20, 100, 300];
 
 /// Time between the elections of two voters that could replace a dead leader: long enough for a
 /// vote to be synced and heard.
@@ -59,8 +59,7 @@ enum Dialled {
 }
 
 impl Controller {
-    /// Checks a broker whose connection has ended: if its host refuses another one, its process is
-    /// dead.
+    /// Checks a broker whose connection has ended, and has it fenced at once if it is dead.
     pub(super) fn suspect(self: &Arc<Self>, node_id: NodeId) {
         let image = self.metadata.image();
         let Some(broker) = image.broker(node_id).filter(|broker| !broker.fenced).cloned() else {
@@ -69,19 +68,27 @@ impl Controller {
         if node_id == self.itself.node_id {
             return;
         }
-        let (network, leadership) = (Arc::clone(&self.network), Arc::clone(&self.leadership));
+        let this = Arc::clone(self);
         self.spawn(async move {
             for pause in DIAL_PAUSES_MS {
                 tokio::time::sleep(Duration::from_millis(pause)).await;
-                if dial(&*network, &addresses(&broker), DIAL_PATIENCE).await == Dialled::Refused {
+                if this.is_dead(&broker).await {
                     let died = FenceCause::ProcessDied;
-                    if leadership.end_session(node_id, broker.broker_epoch, died) {
+                    if this.leadership.end_session(node_id, broker.broker_epoch, died) {
                         tracing::warn!(node = %node_id, "the broker's process is dead");
                     }
                     return;
                 }
             }
         });
+    }
+
+    /// True if all of the broker's connections have ended, and its host refuses another one.
+    pub(super) async fn is_dead(&self, broker: &BrokerRegistration) -> bool {
+        !self.is_connected(broker)
+            && dial(&*self.network, &self.probed_addresses(broker), DIAL_PATIENCE).await
+                == Dialled::Refused
+            && !self.is_connected(broker)
     }
 
     /// Dials every broker in service, for a new controller.
@@ -228,7 +235,13 @@ impl Controller {
             // on witnesses alone.
             for_ms: millis(session + session / 8).saturating_add(known.last_request.for_ms),
         };
-        let addresses = addresses(broker);
+        // A paused process keeps its connections. One that was cut off for longer has closed them, and connects again.
+        let has_hung_up = || silent < session && !self.is_connected(broker);
+        let addresses = self.probed_addresses(broker);
+        if addresses.is_empty() && !has_hung_up() {
+            // Nothing tells a lost machine from a paused process then.
+            return;
+        }
         let lost = self.suspects.lock().lost_leader;
         let is_lost = lost.is_some_and(|(node, at)| {
             node == node_id && self.clock.monotonic().since(at) < SILENCE * 2
@@ -242,6 +255,8 @@ impl Controller {
         };
         let (dialled, ends) =
             tokio::join!(dialling, self.disown_everywhere(&known.last_request.witnesses, request));
+        // Whatever accepts then is not the broker.
+        let dialled = if has_hung_up() { Dialled::Refused } else { dialled };
         // If a host that was restarted refuses the connection, the process is dead as well.
         let Some(ends) = ends.filter(|_| dialled != Dialled::Accepted) else {
             self.own_again(&known.last_request.witnesses, request).await;
@@ -329,12 +344,7 @@ fn millis(time: Duration) -> u32 {
     u32::try_from(time.as_millis()).unwrap_or(u32::MAX)
 }
 
-fn addresses(broker: &BrokerRegistration) -> Vec<HostPort> {
-    let endpoints = broker.endpoints.iter();
-    endpoints.map(|endpoint| HostPort::new(endpoint.host.clone(), endpoint.port)).collect()
-}
-
-/// Dials all listeners of one process. It is alive if one of them accepts, and dead if one refuses
+/// Dials the addresses of one process. It is alive if one of them accepts, and dead if one refuses
 /// and none accepts.
 async fn dial(network: &dyn Network, addresses: &[HostPort], patience: Duration) -> Dialled {
     let dials = FuturesUnordered::new();

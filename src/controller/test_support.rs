@@ -135,6 +135,8 @@ impl MetadataSource for Unformed {
 /// Returns the options with which node `id` speaks with others.
 pub fn peer_options(network: Arc<dyn Network>, id: i32) -> PeerClientOptions {
     PeerClientOptions {
+        members: Default::default(),
+        reverse: Default::default(),
         network,
         node_id: NodeId(id),
         directory_id: DirectoryId::from(1),

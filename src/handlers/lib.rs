@@ -102,7 +102,7 @@ impl Parts {
         rows.extend(share_state::rows(self, work));
         rows.extend(streams_groups::rows(self, work));
         rows.extend(topics::rows(self, work, auto_create));
-        rows.extend(transactions::rows(self, work));
+        rows.extend(transactions::rows(self, work, tasks));
         self.service(rows)
     }
 

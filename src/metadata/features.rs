@@ -92,6 +92,9 @@ const REMOTE_STORE: &str = "ottla.remote.store";
 /// acts. Release 0.3.0 takes such requests for the node's own.
 const FORWARDED_USERS: &str = "ottla.forwarded.users";
 
+/// Nor is this one. A broker lists it if it sends and serves ConfirmLeadership, which 0.3.0 does not.
+const CONFIRM_LEADERSHIP: &str = "ottla.confirm.leadership";
+
 /// The supported metadata levels, with Kafka's names for them.
 const METADATA_LEVELS: [(i16, &str); 4] =
     [(30, "4.3-IV0"), (31, "4.4-IV0"), (32, "4.4-IV1"), (33, "4.4-IV2")];
@@ -125,6 +128,15 @@ pub fn of_forwarded_users() -> FeatureRange {
 /// True if a broker that has registered with these features authorizes the users for whom nodes act.
 pub fn knows_forwarded_users(known: &[FeatureRange]) -> bool {
     range(known, FORWARDED_USERS).1 > 0
+}
+
+/// What a broker that knows ConfirmLeadership adds to the features of its registration.
+pub fn of_confirm_leadership() -> FeatureRange {
+    feature(CONFIRM_LEADERSHIP, 0, 1)
+}
+
+pub fn knows_confirm_leadership(known: &[FeatureRange]) -> bool {
+    range(known, CONFIRM_LEADERSHIP).1 > 0
 }
 
 /// The levels of [`SHARE_VERSION`] and [`STREAMS_VERSION`].

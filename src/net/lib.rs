@@ -5,6 +5,7 @@
 //!   kernel keeps for a client
 //! - [`server`]: [`server::Server`], its listeners, limits and shutdown; [`server::Service`], which
 //!   answers the requests
+//! - [`dns`]: one shared lookup for each name, with its last good answer
 //! - [`secure`]: TLS and SASL, on both sides
 //! - [`client`]: [`client::Connection`], typed requests to another broker
 //! - [`requester`]: for whom a node sends requests, and that user's throttle times
@@ -25,6 +26,7 @@ pub mod budget;
 pub mod client;
 pub mod compressed;
 mod connection;
+pub mod dns;
 pub mod fetch;
 #[doc(hidden)]
 pub mod frames;

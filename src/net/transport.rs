@@ -18,6 +18,10 @@ use crate::send_buffer::SendBuffers;
 /// The maximum number of connections that the kernel queues until they are accepted.
 const ACCEPT_BACKLOG: u32 = 1024;
 
+/// How the C libraries word EAI_NONAME and EAI_NODATA. Rust passes on only that text.
+const NO_SUCH_NAME: [&str; 4] =
+    ["not known", "does not resolve", "No address", "no usable address"];
+
 /// A byte stream in both directions.
 pub trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
 
@@ -37,6 +41,11 @@ pub trait Network: Send + Sync + fmt::Debug + 'static {
     /// if not. The machine answers even for a process that hangs.
     fn probe<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move { self.connect(address).await.map(drop) })
+    }
+
+    /// Looks up the addresses of a host. On a network without DNS a host is its own address.
+    fn resolve<'a>(&'a self, host: &'a str) -> BoxFuture<'a, io::Result<Vec<String>>> {
+        Box::pin(std::future::ready(Ok(vec![host.to_owned()])))
     }
 
     /// Listens on `address`. An empty host means every interface; port 0 means a free port.
@@ -62,6 +71,10 @@ impl Network for CallerNetwork {
 
     fn probe<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<()>> {
         self.inner.probe(address)
+    }
+
+    fn resolve<'a>(&'a self, host: &'a str) -> BoxFuture<'a, io::Result<Vec<String>>> {
+        self.inner.resolve(host)
     }
 
     fn bind<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
@@ -93,6 +106,23 @@ impl Network for TcpNetwork {
             let stream = TcpStream::connect((address.host.as_str(), address.port)).await?;
             stream.set_nodelay(true)?;
             Ok(Box::new(stream) as BoxStream)
+        })
+    }
+
+    /// Fails with `NotFound` if DNS says that there is no such name.
+    fn resolve<'a>(&'a self, host: &'a str) -> BoxFuture<'a, io::Result<Vec<String>>> {
+        let text = |address| match address {
+            SocketAddr::V6(it) if it.scope_id() != 0 => format!("{}%{}", it.ip(), it.scope_id()),
+            address => address.ip().to_string(),
+        };
+        Box::pin(async move {
+            match tokio::net::lookup_host((host, 0)).await {
+                Ok(addresses) => Ok(addresses.map(text).collect()),
+                Err(error) if NO_SUCH_NAME.iter().any(|it| error.to_string().contains(it)) => {
+                    Err(io::Error::new(io::ErrorKind::NotFound, "there is no such name"))
+                }
+                Err(error) => Err(error),
+            }
         })
     }
 

@@ -151,6 +151,10 @@ impl AutoCreate {
                     }
                 }
             }
+            Ok(Reply::Refused(refusal)) => {
+                tracing::warn!(%refusal, ?topics, "cannot create the topic that a client asked for");
+                self.refused.lock().extend(topics.iter().map(|it| (it.clone(), self.link.now())));
+            }
             Ok(other) => {
                 tracing::warn!(?other, ?topics, "cannot create the topic that a client asked for")
             }

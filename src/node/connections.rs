@@ -150,6 +150,7 @@ impl BrokerConnections {
             client_id: self.client_id.clone(),
             connect_timeout: PATIENCE,
             request_timeout: PATIENCE * 2,
+            expected_broker: image.cluster_id.clone().zip(Some(node)),
             ..ClientOptions::default()
         };
         let connected = BrokerClient::connect(Arc::clone(&self.network), &address, options).await;

@@ -3,11 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_controller::contact::LostContact;
 use ottla_controller::machine::{Command, ControllerRefusal, Reply};
 use ottla_controller::{Controller, QuorumChange, Submitter, await_image};
 use ottla_metadata::{Image, MetadataSource};
 use ottla_net::server::RequestContext;
 use ottla_types::{BrokerEpoch, Clock, ErrorCode, Monotonic, NodeId};
+
+/// Commands wait for controllers that restart, but not in a longer outage: a connection's later responses wait behind them.
+const LONGEST_OUTAGE: Duration = Duration::from_secs(10);
+const LOOK_AGAIN: Duration = Duration::from_millis(500);
 
 /// Returns a request's own timeout, within bounds that keep a broken client from waiting for ever.
 pub fn timeout(timeout_ms: i32) -> Duration {
@@ -44,7 +49,8 @@ impl ControllerLink {
         image.broker(self.node_id).map_or(BrokerEpoch::NONE, |broker| broker.broker_epoch)
     }
 
-    /// Has the active controller decide `command`, on behalf of the client of `context`.
+    /// Has the active controller decide `command`, on behalf of the client of `context`. Without a quorum the
+    /// reply is a refusal with REQUEST_TIMED_OUT and the reason.
     ///
     /// # Errors
     /// NOT_CONTROLLER or REQUEST_TIMED_OUT if none could be asked within `wait`.
@@ -61,7 +67,34 @@ impl ControllerLink {
             listener: context.listener.to_string(),
             deadline: self.clock.monotonic().plus(wait),
         };
-        self.controller.submit(command, origin).await
+        let lasting_outage = async {
+            while self.lost_quorum().is_none_or(|lost| lost.age < LONGEST_OUTAGE) {
+                tokio::time::sleep(LOOK_AGAIN).await;
+            }
+            Err(ErrorCode::RequestTimedOut)
+        };
+        let result = tokio::select! {
+            biased;
+            result = lasting_outage => result,
+            result = self.controller.submit(command, origin) => result,
+        };
+        result.or_else(|code| {
+            let message =
+                format!("This needs a controller, and {}", self.lost_quorum().ok_or(code)?);
+            Ok(Reply::Refused(ControllerRefusal::new(code, message)))
+        })
+    }
+
+    /// Does the same for a command of the broker's own.
+    ///
+    /// # Errors
+    /// As [`Self::submit`].
+    pub async fn submit_own(&self, command: Command, wait: Duration) -> Result<Reply, ErrorCode> {
+        self.controller.submit(command, Submitter::internal(self.now().plus(wait))).await
+    }
+
+    fn lost_quorum(&self) -> Option<LostContact> {
+        self.controller.lost_contact().filter(LostContact::lacks_majority)
     }
 
     /// Has the quorum's leader change the voters or forget a member.

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 
 use ottla_client::options::{ClusterOptions, Endpoints};
 use ottla_client::{ClientFailure, Cluster};
+use ottla_controller::{Controller, RelayNetwork};
 use ottla_metadata::{Image, MetadataSource};
 use ottla_net::requester::Caller;
 use ottla_net::secure::ClientSecurity;
@@ -31,6 +32,7 @@ pub struct OwnClient {
     metadata: Arc<dyn MetadataSource>,
     network: Arc<dyn Network>,
     clock: Arc<dyn Clock>,
+    relay: Option<Arc<RelayNetwork>>,
     client: Mutex<Option<Arc<Cluster>>>,
 }
 
@@ -46,7 +48,17 @@ impl OwnClient {
         clock: Arc<dyn Clock>,
     ) -> OwnClient {
         let client = Mutex::default();
-        OwnClient { name, node_id, itself, listener, metadata, network, clock, client }
+        OwnClient { name, node_id, itself, listener, metadata, network, clock, relay: None, client }
+    }
+
+    /// Returns a client that needs neither a route to the brokers nor credentials for them.
+    pub fn relayed(self, controller: &Controller) -> OwnClient {
+        let relay = Arc::new(controller.relay_network());
+        OwnClient { network: Arc::clone(&relay) as _, relay: Some(relay), ..self }
+    }
+
+    pub(crate) fn is_of_broker(&self) -> bool {
+        self.itself.is_some()
     }
 
     /// Returns the client. It asks this node first.
@@ -73,10 +85,18 @@ impl OwnClient {
     fn new_client(&self, network: Arc<dyn Network>) -> Result<Arc<Cluster>, ClientFailure> {
         let others = brokers(&self.metadata.image(), &self.listener);
         let others = others.into_iter().filter(|(node, _)| *node != self.node_id);
-        let bootstrap: Vec<HostPort> =
-            self.itself.iter().cloned().chain(others.map(|(_, address)| address)).collect();
+        let relayed = self.relay.iter().flat_map(|relay| relay.brokers());
+        let others = relayed.chain(others.map(|(_, address)| address));
+        let bootstrap: Vec<HostPort> = self.itself.iter().cloned().chain(others).collect();
         if bootstrap.is_empty() {
-            let reasons = "none has registered yet".to_owned();
+            let reasons = match self.metadata.image().brokers.is_empty() {
+                true => "none has registered yet".to_owned(),
+                false => format!(
+                    "none has the listener {}. Ask a broker, or give this controller the brokers' \
+                     inter.broker.listener.name and credentials for it",
+                    self.listener
+                ),
+            };
             return Err(ClientFailure::Unreachable { reasons });
         }
         let options = ClusterOptions {

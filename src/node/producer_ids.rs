@@ -12,6 +12,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 
 use crate::controller_link::ControllerLink;
+use ottla_controller::BrokerLifecycle;
 use ottla_controller::machine::{Command, Reply};
 use ottla_metadata::{Image, MetadataSource};
 use ottla_net::server::RequestContext;
@@ -19,6 +20,12 @@ use ottla_types::{ErrorCode, ProducerId};
 
 /// The longest wait for the controller to give out a block.
 pub const BLOCK_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// While topics are created, each broker takes a block this often.
+const PREFETCH_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Half a block. With fewer ids left it is replaced.
+const RESERVE: i64 = 500;
 
 /// This broker's block of producer ids.
 pub struct ProducerIds {
@@ -30,8 +37,35 @@ pub struct ProducerIds {
 
 struct Block {
     ids: Range<i64>,
-    /// The metadata when ids were last given out.
+    /// The metadata when the block was last looked at.
     image: Arc<Image>,
+}
+
+impl Block {
+    /// Drops the ids if `image` has a new topic. Returns true if none are left.
+    fn is_over(&mut self, image: Arc<Image>) -> bool {
+        if image.has_new_topics(&self.image) {
+            self.ids = 0..0;
+        }
+        self.image = image;
+        self.ids.is_empty()
+    }
+
+    fn is_low(&mut self, image: Arc<Image>) -> bool {
+        self.is_over(image) || self.ids.end - self.ids.start < RESERVE
+    }
+
+    fn fill(&mut self, reply: Reply) -> Result<(), ErrorCode> {
+        match reply {
+            Reply::ProducerIds { first, count } => self.ids = first.0..first.0 + i64::from(count),
+            Reply::Refused(it) if it.code == ErrorCode::RequestTimedOut => return Err(it.code),
+            other => {
+                tracing::error!(?other, "the controller gave no block of producer ids");
+                return Err(ErrorCode::UnknownServerError);
+            }
+        }
+        Ok(())
+    }
 }
 
 impl ProducerIds {
@@ -53,25 +87,38 @@ impl ProducerIds {
 
     async fn take(&self, context: &RequestContext) -> Result<ProducerId, ErrorCode> {
         let mut block = self.block.lock().await;
-        let image = self.metadata.image();
-        let is_over = block.ids.is_empty() || image.has_new_topics(&block.image);
-        block.image = image;
-        if is_over {
-            let command = Command::AllocateProducerIds {
-                node_id: self.link.node_id(),
-                broker_epoch: self.link.broker_epoch(),
-            };
-            match self.link.submit(command, context, BLOCK_TIMEOUT).await? {
-                Reply::ProducerIds { first, count } => {
-                    block.ids = first.0..first.0 + i64::from(count);
-                }
-                other => {
-                    tracing::error!(?other, "the controller gave no block of producer ids");
-                    return Err(ErrorCode::UnknownServerError);
+        if block.is_over(self.metadata.image()) {
+            block.fill(self.link.submit(self.allocation(), context, BLOCK_TIMEOUT).await?)?;
+        }
+        block.ids.next().map(ProducerId).ok_or(ErrorCode::UnknownServerError)
+    }
+
+    /// Keeps a block at hand, for producers that start while there is no controller. Runs until the node stops.
+    pub async fn prefetch(self: Arc<Self>, broker: Arc<BrokerLifecycle>) {
+        loop {
+            tokio::time::sleep(PREFETCH_INTERVAL).await;
+            // The first topic would end the block.
+            if !broker.is_live() || self.metadata.image().topics.is_empty() {
+                continue;
+            }
+            if !self.block.lock().await.is_low(self.metadata.image()) {
+                continue;
+            }
+            // Producers get the rest of the old block meanwhile.
+            let mut next = Block { ids: 0..0, image: self.metadata.image() };
+            let reply = self.link.submit_own(self.allocation(), BLOCK_TIMEOUT).await;
+            if reply.and_then(|it| next.fill(it)).is_ok() {
+                let mut block = self.block.lock().await;
+                if block.ids.end < next.ids.end {
+                    *block = next;
                 }
             }
         }
-        block.ids.next().map(ProducerId).ok_or(ErrorCode::UnknownServerError)
+    }
+
+    fn allocation(&self) -> Command {
+        let (node_id, broker_epoch) = (self.link.node_id(), self.link.broker_epoch());
+        Command::AllocateProducerIds { node_id, broker_epoch }
     }
 
     /// Holds the block, as a request does while it waits for the controller.

@@ -138,6 +138,7 @@ api_keys! {
     10012 RemoteLogMetadata;
     10013 DescribeRemoteLogs;
     10014 VerifyRemoteLog;
+    10015 ConfirmLeadership;
 }
 
 impl ApiKey {

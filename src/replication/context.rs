@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 
+use super::confirmations::Confirmations;
 use super::leader::{BrokerStanding, Standings};
 use super::options::{ReplicaHost, ReplicaOptions};
 use super::suspects::Suspects;
@@ -46,6 +47,7 @@ pub(super) struct NodeContext {
     pub(super) host: Arc<dyn ReplicaHost>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) brokers: ArcSwap<Brokers>,
+    pub(super) confirmations: Confirmations,
     pub(super) suspects: Suspects,
     pub(super) traffic: Traffic,
     pub(super) throttle: Throttle,
@@ -53,6 +55,11 @@ pub(super) struct NodeContext {
 }
 
 impl NodeContext {
+    /// True if this broker is in the minority of a network partition, as far as it can tell (rule `outage`).
+    pub(super) fn is_outnumbered(&self) -> bool {
+        self.confirmations.is_outnumbered(self.clock.monotonic(), self.host.session_timeout())
+    }
+
     /// The time until more throttled bytes may go that way.
     pub(super) fn throttle_time(&self, side: Side) -> Option<Duration> {
         self.throttle.of(side).wait(self.host.replication_rate(side), self.clock.monotonic())

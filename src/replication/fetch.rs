@@ -13,7 +13,10 @@ use super::idle::IdleWatch;
 use super::partition::{FetchPartition, FetchedPartition, Fingerprints, Partition, Produced};
 use super::replicas::Replicas;
 use super::waiters::{Interest, Waiter, WaiterKey};
-use ottla_types::{ErrorCode, Monotonic};
+use ottla_types::{ErrorCode, LeaderEpoch, Monotonic};
+
+/// Nothing moves when a session or a confirmation expires, and a produce that waits holds up its whole connection.
+const LOOK_AGAIN: Duration = Duration::from_millis(250);
 
 /// A waiter's entries in partitions, which are removed when the wait is over or given up.
 #[derive(Default)]
@@ -170,10 +173,29 @@ impl Replicas {
             // Records that are still open have timed out.
             tokio::time::timeout(timeout, waiting).await.unwrap_or_default();
         }
+        let timed_out = Err(ErrorCode::RequestTimedOut);
+        let mut results: Vec<_> = results.into_iter().map(|it| it.unwrap_or(timed_out)).collect();
+        let all = produced.into_iter().enumerate();
+        let unconfirmed = all.filter(|(_, (partition, it))| partition.needs_confirmation(it));
+        let unconfirmed =
+            unconfirmed.map(|(index, (partition, it))| (index, partition, it.leader_epoch));
+        confirm_responses(&mut results, unconfirmed.collect()).await;
         results
-            .into_iter()
-            .map(|result| result.unwrap_or(Err(ErrorCode::RequestTimedOut)))
-            .collect()
+    }
+}
+
+/// Fails the results at these indexes whose leader epochs are not confirmed (rule `outage`).
+pub(super) async fn confirm_responses<T>(
+    results: &mut [Result<T, ErrorCode>],
+    mut unconfirmed: Vec<(usize, Arc<Partition>, LeaderEpoch)>,
+) {
+    unconfirmed.retain(|(index, ..)| results[*index].is_ok());
+    let confirmations =
+        unconfirmed.into_iter().map(|(index, partition, leader_epoch)| async move {
+            Some((index, partition.confirm_response(leader_epoch).await.err()?))
+        });
+    for (index, error) in futures::future::join_all(confirmations).await.into_iter().flatten() {
+        results[index] = Err(error);
     }
 }
 
@@ -191,7 +213,8 @@ async fn wait_for_all(
     // `flush.messages` may become 1 during the wait.
     let mut flushing = BTreeSet::new();
     let synced = Fuse::terminated();
-    tokio::pin!(synced);
+    let look_again = tokio::time::sleep(LOOK_AGAIN);
+    tokio::pin!(synced, look_again);
     let mut moved = open;
     loop {
         let flushing_before = flushing.len();
@@ -217,6 +240,10 @@ async fn wait_for_all(
                 flushing.iter().copied().collect()
             }
             moved = waiter.moved() => moved,
+            () = &mut look_again => {
+                look_again.set(tokio::time::sleep(LOOK_AGAIN));
+                (0..produced.len()).collect()
+            }
         };
     }
 }

@@ -13,6 +13,7 @@
 //! - `fetch`: reads many partitions with a long poll, and waits for acknowledgements
 //! - `batch_headers`: reads the headers of batches; `single_records`: reads records out of their batches
 //! - `list_offsets`: finds offsets, on this node's disks and in remote storage
+//! - `broker_polls`: asks the other brokers whether this one still leads, and answers them
 //! - `taking_over`: lets clients wait a moment for a leader that has not taken over yet
 //! - `deletions`: deletes the oldest records of many partitions, on all their replicas
 //! - `without_room`: lets replicas with a full disk still follow their leaders' log starts
@@ -26,6 +27,7 @@
 //! - `repair`: mends damaged segments from other replicas
 //! - `restores`: followers that wait to begin behind remote storage
 //! - `isr_changes`: sends proposals to the controller
+//! - `confirmations`: what the other brokers have last said about this one
 //! - `unsynced`: raises high watermarks after the leaders' own syncs
 //! - `gathered`: the response to one fetch, within its limits
 //! - `idle`: the partitions of a session at which a fetch need not look
@@ -40,7 +42,9 @@
 //! The pure parts are the only places that move the high watermark or the ISR.
 
 mod batch_headers;
+mod broker_polls;
 mod chosen;
+mod confirmations;
 mod context;
 mod damage;
 mod deletions;
@@ -83,7 +87,7 @@ pub use deletions::Deletion;
 pub use directories::{DirectoryDescription, LogDescription};
 pub use gathered::FetchSpec;
 pub use idle::IdleWatch;
-pub use options::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, ReplicaOptions};
+pub use options::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, ReplicaOptions, Session};
 pub use ottla_log::SourceRecords;
 pub use partition::{
     CurrentLeader, FetchPartition, FetchedPartition, Fingerprints, FollowedLog,

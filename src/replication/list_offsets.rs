@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use futures::StreamExt;
 
-use super::partition::{ListOffset, ListedOffset, Lookup, Partition};
+use super::fetch::confirm_responses;
+use super::partition::{ListOffset, ListOffsetCaller, ListedOffset, Lookup, Partition};
 use super::replicas::Replicas;
 use ottla_storage::offload_bulk;
 use ottla_types::{ErrorCode, Monotonic, TopicPartition};
@@ -29,6 +30,27 @@ impl Replicas {
     /// Finds offsets, in the order given. What remote storage has not answered within `timeout` gets REQUEST_TIMED_OUT.
     /// The default is `remote.list.offsets.request.timeout.ms`.
     pub async fn list_offsets(
+        &self,
+        wanted: Vec<(TopicPartition, ListOffset)>,
+        timeout: Option<Duration>,
+    ) -> Vec<Result<ListedOffset, ErrorCode>> {
+        let mut unconfirmed = Vec::new();
+        if !self.context.host.may_answer() {
+            let of_leaders = wanted
+                .iter()
+                .enumerate()
+                .filter(|(_, (_, it))| it.caller != ListOffsetCaller::Debugger);
+            unconfirmed.extend(of_leaders.filter_map(|(index, (name, _))| {
+                let partition = self.partition(name).ok()?;
+                partition.leadership_epoch().map(|epoch| (index, partition, epoch))
+            }));
+        }
+        let mut listed = self.find_offsets(wanted, timeout).await;
+        confirm_responses(&mut listed, unconfirmed).await;
+        listed
+    }
+
+    async fn find_offsets(
         &self,
         wanted: Vec<(TopicPartition, ListOffset)>,
         timeout: Option<Duration>,

@@ -53,6 +53,19 @@ pub struct PlacedReplica {
     pub directory: DirectoryId,
 }
 
+/// The state of a broker's session with the controller.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Session {
+    /// Heartbeats are answered.
+    Live,
+    /// The last ones were not, and it may expire soon.
+    Overdue,
+    /// It has expired, and no controller has said that the broker is fenced (rule `outage`).
+    Expired,
+    /// The broker is fenced, or is not to serve without a controller.
+    Ended,
+}
+
 /// The node around the replicas.
 pub trait ReplicaHost: Send + Sync + 'static {
     /// A topic's configuration, resolved against the broker's defaults.
@@ -76,6 +89,15 @@ pub trait ReplicaHost: Send + Sync + 'static {
     /// True if this node may still answer as a leader: its last answered heartbeat was sent less
     /// than a session ago.
     fn is_live(&self) -> bool;
+
+    fn session(&self) -> Session {
+        if self.is_live() { Session::Live } else { Session::Ended }
+    }
+
+    /// `broker.session.timeout.ms`.
+    fn session_timeout(&self) -> Duration {
+        Duration::from_secs(2)
+    }
 
     /// True if the node may send its answers as a leader now. Otherwise they are held back until it
     /// is certain that no other node answers in its place.

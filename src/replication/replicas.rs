@@ -11,6 +11,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
 use super::chosen::ChosenDirectories;
+use super::confirmations::Confirmations;
 use super::context::NodeContext;
 use super::fetcher::Peers;
 use super::misplaced::Misplaced;
@@ -109,6 +110,7 @@ impl Replicas {
             host: parts.host,
             clock: parts.clock,
             brokers: ArcSwap::default(),
+            confirmations: Confirmations::default(),
             suspects: Suspects::default(),
             traffic: Traffic::default(),
             throttle: Throttle::default(),

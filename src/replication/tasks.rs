@@ -30,6 +30,7 @@ impl Replicas {
         tasks.spawn(Arc::clone(self).mend_what_is_reported());
         tasks.spawn(Arc::clone(self).follow_log_starts_without_room());
         tasks.spawn(fetchers.run());
+        tasks.spawn(Arc::clone(self).poll_brokers());
         let context = Arc::clone(&self.context);
         tasks.spawn(async move { context.unsynced.run().await });
         *self.supervisor.lock() = Some(tokio::spawn(Arc::clone(self).supervise(tasks)));

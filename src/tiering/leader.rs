@@ -135,6 +135,8 @@ impl<'a> Rounds<'a> {
     async fn apply_retention(&self) -> Result<(), ErrorCode> {
         let claim = self.claim;
         let applied = match claim.partition.log().config().remote.is_enabled {
+            // Without a session the topic's settings may be old. Reads and uploads go on.
+            _ if !claim.context.parts.replicas.is_live() => Ok(()),
             true => expiry::apply_retention(claim).await,
             false => expiry::give_up_objects(claim).await,
         };

@@ -68,6 +68,8 @@ pub struct TopicConfig {
     /// True if `confluent.key.schema.validation` or `confluent.value.schema.validation` is set:
     /// records must name registered schemas.
     pub validates_schemas: bool,
+    /// `unclean.leader.election.enable`
+    pub unclean_leader_election: bool,
     /// The keys of tiered storage.
     pub remote: RemoteTopicConfig,
     /// The broker's `producer.id.expiration.ms`, which no topic overrides: idle producers are
@@ -151,6 +153,7 @@ impl TopicConfig {
             file_delete_delay: values.duration("file.delete.delay.ms").unwrap_or_default(),
             min_isr: values.number("min.insync.replicas").unwrap_or(1),
             flush_before_ack: values.limit("flush.messages") == Some(1),
+            unclean_leader_election: values.boolean("unclean.leader.election.enable"),
             validates_schemas: values.boolean("confluent.key.schema.validation")
                 || values.boolean("confluent.value.schema.validation"),
             remote,
@@ -241,7 +244,6 @@ mod tests {
         "follower.replication.throttled.replicas",
         "leader.replication.throttled.replicas",
         "remote.log.delete.on.disable",
-        "unclean.leader.election.enable",
         // They are accepted, and have no effect.
         "index.interval.bytes",
         "segment.index.bytes",

@@ -10,6 +10,7 @@
 //! - [`queues`]: a share group whose workers stall and die
 //! - [`streams`]: a Kafka Streams application whose instances come and go
 //! - [`tiering`]: topics whose old records lie in an object store that fails too
+//! - [`quorum_outage`]: brokers that go on without a controller
 //! - [`invariants`]: conditions that must hold at every moment
 //! - [`outage`]: the others serve while one node keeps its faults; [`leaks`]: deleted topics leave nothing behind
 //! - [`options`]: what a run is about; [`swarm`]: runs that mix all of it
@@ -46,6 +47,7 @@ mod options;
 mod outage;
 mod panics;
 mod queues;
+mod quorum_outage;
 mod round_trip;
 mod run;
 mod seeds;
@@ -103,6 +105,11 @@ fn deposed_coordinators_give_no_stale_answers() {
 #[test]
 fn unclean_recovery_waits_for_the_last_in_sync_replicas() {
     seeds::run_all(Options::unclean_recoveries, 1);
+}
+
+#[test]
+fn brokers_serve_without_a_quorum_and_never_behind_a_successor() {
+    seeds::run_all(Options::quorum_outages, 2);
 }
 
 #[test]

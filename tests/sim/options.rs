@@ -9,11 +9,12 @@ use crate::faults::Weights;
 use crate::leaks;
 use crate::mirror::plan::MirrorPlan;
 use crate::queues::plan::QueuePlan;
+use crate::quorum_outage::plan::{Course, OUTAGE, OutagePlan, PAIRS};
 use crate::streams::plan::StreamsPlan;
 use crate::tiering::plan::{Retention, TieringPlan};
 use crate::workload::plan::{Plan, Sending};
 use crate::workload::transactional::Generation;
-use crate::workload::{rules, table};
+use crate::workload::{TOPIC, rules, table};
 
 /// The time for which clients work in a steady run.
 const STEADY: Duration = Duration::from_secs(30);
@@ -69,6 +70,8 @@ pub struct Options {
     pub queue: Option<QueuePlan>,
     /// The Kafka Streams application, if one reads the clients' topic.
     pub streams: Option<StreamsPlan>,
+    /// The course of a long time without a controller, if there is one.
+    pub quorum_outage: Option<OutagePlan>,
 }
 
 impl Options {
@@ -144,6 +147,40 @@ impl Options {
     /// Returns a run in which partitions are left without an in-sync or eligible replica.
     pub fn unclean_recoveries(seed: u64) -> Options {
         Options { restarts_uncleanly: true, flush: true, ..Options::scenarios(seed) }
+    }
+
+    /// Returns a run in which some brokers or all have no controller for several sessions.
+    pub fn quorum_outages(seed: u64) -> Options {
+        let (outage, usual) = (OutagePlan::of(seed), Plan::of(seed));
+        let is_calm = outage.course == Course::Calm;
+        let plan = Plan {
+            partitions: usual.partitions.min(2),
+            readers: 1,
+            keeps_offsets: true,
+            votes: false,
+            // A broker stops if it misses the last change of the ACLs.
+            rules: usual.rules && !is_calm,
+            leisure: 15,
+            ..usual
+        };
+        Options {
+            // With four, the balancer would move replicas as the outage begins.
+            nodes: (if is_calm { [3, 3, 3, 5] } else { [3, 4, 4, 5] })
+                [mix(seed ^ 0x0de5) as usize % 4],
+            plan,
+            working: OUTAGE.end + Duration::from_millis(1_500),
+            steady: false,
+            hasty: true,
+            weights: Weights::without_losses(),
+            quorum_outage: Some(outage),
+            ..Options::steady(seed)
+        }
+    }
+
+    /// Returns the topic that loses committed records in unclean elections, if there is one.
+    pub fn unclean_topic(&self) -> Option<&'static str> {
+        let pairs = self.quorum_outage.is_some_and(|it| it.is_unclean).then_some(PAIRS);
+        pairs.or(self.plan.is_unclean().then_some(TOPIC))
     }
 
     /// Returns a run in which one disk is full for a while, and nothing else fails.
@@ -230,6 +267,7 @@ impl Options {
             mirror: None,
             queue: None,
             streams: None,
+            quorum_outage: None,
         }
     }
 

@@ -19,6 +19,7 @@ use crate::options::Options;
 use crate::outage::Outage;
 use crate::panics;
 use crate::queues::{self, Queue};
+use crate::quorum_outage::QuorumOutage;
 use crate::round_trip::RoundTrips;
 use crate::stalls;
 use crate::streams::{self, Application};
@@ -129,6 +130,7 @@ struct Run<'a> {
     queue: Option<Queue>,
     tiers: Option<Tiers>,
     application: Option<Application>,
+    quorum_outage: Option<QuorumOutage>,
 }
 
 impl Run<'_> {
@@ -204,6 +206,9 @@ impl Run<'_> {
         let queue = options.queue.map(|plan| Queue::start(plan, &mut sim, &around));
         let tiers = options.plan.tiering.map(|it| Tiers::start(it, &mut sim, &machines, &around));
         let application = options.streams.map(|plan| Application::start(plan, &mut sim, &around));
+        let quorum_outage = options
+            .quorum_outage
+            .map(|plan| QuorumOutage::start(plan, options.working, &mut sim, &around));
         let invariants = Invariants::new(&around.responses, options);
         let round_trips = (options.round_trips > 0)
             .then(|| RoundTrips::new(options.round_trips, &machines, configurations, &around));
@@ -222,6 +227,7 @@ impl Run<'_> {
             queue,
             tiers,
             application,
+            quorum_outage,
         }
     }
 
@@ -418,6 +424,9 @@ impl Run<'_> {
         }
         if let Some(application) = &mut self.application {
             application.look(&self.machines, &self.invariants)?;
+        }
+        if let Some(outage) = &mut self.quorum_outage {
+            outage.look(&self.machines, self.invariants.newest_image())?;
         }
         if let Some(copies) = &mut self.copies {
             if now >= COPIED && !copies.are_started() {

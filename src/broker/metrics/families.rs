@@ -35,7 +35,7 @@ pub(super) use families;
 
 families! {
     BUILD_INFO Gauge "ottla_build_info" ["version"] "Always 1; the version is the label.";
-    NODE_READY Gauge "ottla_node_ready" [] "1 if the node is in service and has caught up since it started, else 0.";
+    NODE_READY Gauge "ottla_node_ready" [] "1 if the node is ready, as /readyz reports it, else 0.";
     CONNECTIONS Gauge "ottla_connections" [] "Connections to the listeners of the Kafka protocol.";
     CONNECTIONS_ACCEPTED Counter "ottla_connections_accepted_total" [] "Connections taken since the node started.";
     QUEUED_RESPONSE_BYTES Gauge "ottla_queued_response_bytes" [] "Memory that holds large responses until their clients read them (ottla.queued.max.response.bytes).";

@@ -13,6 +13,7 @@ use ottla_config::{BrokerConfig, LiveConfig};
 use ottla_controller::Controller;
 use ottla_controller::lifecycle::{BrokerLifecycle, LifecycleOptions};
 use ottla_controller::machine::RegisterBroker;
+use ottla_controller::peer::build::CONFIRMED_EPOCHS;
 use ottla_coordinator::group::GroupConfig;
 use ottla_coordinator::group::command::Effect;
 use ottla_coordinator::group_coordinator::GroupCoordinator;
@@ -217,6 +218,9 @@ impl BrokerParts<'_> {
         let Self { config, controller, directories, seams, .. } = self;
         let store = self.bucket.map(|_| features::of_remote_store());
         let users = config.security.access.as_ref().map(|_| features::of_forwarded_users());
+        let confirms =
+            (seams.build.newest >= CONFIRMED_EPOCHS).then(features::of_confirm_leadership);
+        let abilities = [store, users, confirms].into_iter().flatten();
         let registration = RegisterBroker {
             node_id: config.node_id,
             cluster_id: directories.metadata.cluster_id(),
@@ -225,7 +229,7 @@ impl BrokerParts<'_> {
             rack: config.rack.clone(),
             directories: directories.registered(),
             has_offline_directories: !directories.unopened.is_empty(),
-            features: seams.build.features.iter().cloned().chain(store).chain(users).collect(),
+            features: seams.build.features.iter().cloned().chain(abilities).collect(),
         };
         let options = LifecycleOptions {
             registration,

@@ -27,6 +27,7 @@ use ottla_config::{BrokerConfig, LiveConfig, ignored};
 use ottla_controller::Controller;
 use ottla_controller::lifecycle::BrokerState;
 use ottla_mirror::MirrorFetcher;
+use ottla_net::dns::CachingNetwork;
 use ottla_net::requester::{Caller, Requester};
 use ottla_net::server::Server as NetServer;
 use ottla_net::transport::CallerNetwork;
@@ -101,8 +102,10 @@ impl Server {
         entrances::check(&config.security, &config.listeners.inter_broker, now_s)
             .map_err(|error| StartError::Listener(error.to_string()))?;
         let dialers = Dialers::load(&config)?;
+        let caching: Arc<dyn Network> =
+            Arc::new(CachingNetwork::new(Arc::clone(&seams.network), Arc::clone(&seams.clock)));
         let network = Arc::new(CallerNetwork {
-            inner: dialers.secure(&config, &seams.network, &seams.random),
+            inner: dialers.secure(&config, &caching, &seams.random),
             caller: Caller { requester: Some(Requester::Cluster), throttles: None },
         });
         let plain_network = Arc::clone(&seams.network);
@@ -203,14 +206,15 @@ impl Server {
             return;
         }
         let client = |name| {
-            OwnClient::new(
+            let client = OwnClient::new(
                 name,
                 (self.config.node_id, self.address_between_brokers().cloned()),
                 self.config.listeners.inter_broker.clone(),
                 self.controller.metadata(),
                 Arc::clone(&seams.network),
                 Arc::clone(&seams.clock),
-            )
+            );
+            if self.config.is_broker { client } else { client.relayed(&self.controller) }
         };
         let replicas = InternalReplicas::of(&self.config);
         let internal_topics = (!replicas.are_all_set()).then(|| InternalTopics {
@@ -386,6 +390,7 @@ impl Server {
             controller: Arc::clone(&self.controller),
             broker: self.broker.as_ref().map(|broker| BrokerProbe {
                 lifecycle: Arc::clone(&broker.lifecycle),
+                replicas: Arc::clone(&broker.replicas),
                 caught_up: broker.caught_up.clone(),
                 directories: self.directories.data.clone(),
                 tiering: broker.remote.tiering.clone(),

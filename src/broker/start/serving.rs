@@ -22,6 +22,7 @@ use ottla_net::server::{Class, Server as NetServer};
 use ottla_net::{HostPort, Network};
 use ottla_node::background::cordons::Cordons;
 use ottla_node::background::lost_brokers::LostBrokers;
+use ottla_node::background::unreachable;
 use ottla_node::connections::BrokerConnections;
 use ottla_node::controller_link::ControllerLink;
 use ottla_node::directories::Directories;
@@ -204,7 +205,7 @@ impl Serving<'_> {
             remote: &broker.remote,
         };
         let service = parts.broker_service(&work, searches, self.tasks);
-        // Other members of the quorum reach a pure broker at the listener that brokers use.
+        // Controllers of 0.3.0, and copies of this node, reach a pure broker at the listener that brokers use.
         let peers = (!self.config.is_controller).then(|| Arc::clone(self.controller));
         self.bring_into_service(&broker, cordons, &gate);
         self.tasks.spawn(mirror_driver.run(gate.clone()));
@@ -272,6 +273,12 @@ impl Serving<'_> {
         };
         self.tasks.spawn(entry.run());
         self.tasks.spawn(cordons.run());
+        // A controller that nobody reaches gets no metadata, and is fenced for that.
+        if !self.config.is_controller {
+            let (lifecycle, replicas) =
+                (Arc::clone(&broker.lifecycle), Arc::clone(&broker.replicas));
+            self.tasks.spawn(unreachable::watch(gate.clone(), lifecycle, replicas));
+        }
         self.tasks.spawn(Arc::clone(self.schemas).follow(gate.clone()));
     }
 

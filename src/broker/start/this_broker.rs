@@ -15,7 +15,7 @@ use ottla_controller::machine::{
 use ottla_controller::{Controller, Submitter};
 use ottla_metadata::{BrokerRegistration, Image, LeaderRecoveryState, Topic, topic_name};
 use ottla_replication::leader::IsrConfirmed;
-use ottla_replication::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, Side};
+use ottla_replication::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, Session, Side};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{Clock, ErrorCode, LeaderEpoch, NodeId, TopicIdPartition};
 
@@ -63,6 +63,20 @@ impl ReplicaHost for ThisBroker {
 
     fn is_live(&self) -> bool {
         self.lifecycle.is_live()
+    }
+
+    fn session(&self) -> Session {
+        let timeout = self.lifecycle.session_timeout();
+        match self.lifecycle.session_age() {
+            Some(age) if age <= timeout / 3 => Session::Live,
+            Some(age) if age <= timeout => Session::Overdue,
+            Some(_) if !self.live.current().is_quorum_required => Session::Expired,
+            Some(_) | None => Session::Ended,
+        }
+    }
+
+    fn session_timeout(&self) -> Duration {
+        self.lifecycle.session_timeout()
     }
 
     fn confirm_leader_epoch(

@@ -179,8 +179,8 @@ async fn producer_ids_after_a_topic_creation_exceed_all_before_it() {
     for topic in ["one", "two"] {
         let older = connection.call(&request).await.unwrap().producer_id;
         assert!(older > last);
-        connection.call(&metadata_of(topic, true)).await.unwrap();
         let next = node.server().controller().metadata().image().next_producer_id.0;
+        connection.call(&metadata_of(topic, true)).await.unwrap();
         let younger = connection.call(&request).await.unwrap().producer_id;
         assert!(younger >= next, "{younger} was given out with those before {topic}, up to {next}");
         last = younger;

@@ -379,6 +379,9 @@ pub fn fill(table: &mut impl Table, topic_id: Uuid) {
     table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
         own::verify_remote_log::VerifyRemoteLogRequest::default()
     });
+    table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
+        own::confirm_leadership::ConfirmLeadershipRequest::default()
+    });
     table.row(Some(ErrorCode::TopicAuthorizationFailed), |_| {
         own::search_records::SearchRecordsRequest { topic: "t".into(), ..Default::default() }
     });

@@ -27,7 +27,14 @@ pub(super) fn read(
         let in_file = |mechanism| values.jaas.login_module(listener, mechanism);
         let read = client(secured_by, mechanism_key, &of_listener(values, listener), &in_file);
         read.unwrap_or_else(|fault| {
-            wrong(review, listener, &fault);
+            if listeners.is_controller_only() && listener != listeners.controller {
+                review.remark(format!(
+                    "this controller cannot connect to the brokers' listener {listener}, which only its console \
+                     and brokers of 0.3.0 need: {fault}"
+                ));
+            } else {
+                wrong(review, listener, &fault);
+            }
             ClientSecurity::default()
         })
     };

@@ -109,11 +109,10 @@ pub(super) fn read(review: &mut Review<'_>, listeners: &Listeners) -> SecurityCo
     let (to_brokers, to_controllers) = between::read(review, listeners);
     let access = access(review);
     if let Some(access) = access.as_ref().filter(|access| !access.allows_without_rules) {
-        for (listener, client) in
-            [(&listeners.inter_broker, &to_brokers), (&listeners.controller, &to_controllers)]
-        {
-            check_node(review, access, listener, client);
+        if !listeners.is_controller_only() {
+            check_node(review, access, &listeners.inter_broker, &to_brokers);
         }
+        check_node(review, access, &listeners.controller, &to_controllers);
     }
     SecurityConfig {
         listeners: secured,

@@ -50,7 +50,8 @@ pub const VERSIONS: &[Version] = &[
         release: None,
         brought: "nodes agree on the time for retention; an only voter compares its log with the members'; \
                   brokers ask for their last registration, and report their logs of offline partitions, \
-                  and how much is left of partial ones; the controller confirms coordinators' leader epochs",
+                  and how much is left of partial ones; the controller confirms coordinators' leader epochs; \
+                  brokers open the connections for their metadata",
     },
 ];
 
@@ -80,6 +81,9 @@ pub const PARTIAL_LOGS: u16 = 8;
 
 /// The first version in which the active controller confirms the leader epochs of coordinators.
 pub const CONFIRMED_EPOCHS: u16 = 8;
+
+/// The first version in which brokers open the connections on which controllers send them requests.
+pub const REVERSE_CONNECTIONS: u16 = 8;
 
 /// A node's description of its build, sent to every node that it meets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

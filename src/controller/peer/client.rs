@@ -6,13 +6,19 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use crate::peer::build::REVERSE_CONNECTIONS;
 use crate::peer::connection::{Identity, PeerConnection};
 use crate::peer::frame::{Hello, Introduction, Kind};
+use crate::peer::members::Members;
 use crate::peer::message::{PeerRequest, PeerResponse};
+use crate::peer::reverse::ReverseConnections;
 use crate::peer::{Builds, PeerError, Presence, RoundTrips};
 use ottla_metadata::MetadataSource;
 use ottla_net::transport::{HostPort, Network};
 use ottla_types::{DirectoryId, IncarnationId, NodeId};
+
+/// The C library takes 5 s for each silent name server.
+const LOOKUP_PATIENCE: Duration = Duration::from_secs(12);
 
 /// Options that all connections of this node share.
 pub struct PeerClientOptions {
@@ -34,6 +40,9 @@ pub struct PeerClientOptions {
     pub round_trips: Arc<RoundTrips>,
     /// Has the cluster's feature levels: a node that does not support them gets no requests.
     pub metadata: Arc<dyn MetadataSource>,
+    pub members: Members,
+    /// The connections that brokers have opened for this controller.
+    pub reverse: ReverseConnections,
 }
 
 impl PeerClientOptions {
@@ -44,6 +53,34 @@ impl PeerClientOptions {
             process: self.process,
             is_controller: self.is_controller,
         }
+    }
+
+    pub(crate) fn hello(&self, kind: Kind, expected_directory: Option<DirectoryId>) -> Hello {
+        let (node_id, directory_id) = (self.node_id, self.directory_id);
+        Hello {
+            node_id,
+            directory_id,
+            cluster_id: self.cluster_id.lock().clone(),
+            expected_directory,
+            kind,
+        }
+    }
+
+    /// True if the member is a broker that opens connections for this node; none if it may be, and was not met yet.
+    pub(crate) fn is_reversed(&self, member: DirectoryId) -> Option<bool> {
+        if self.builds.this().newest < REVERSE_CONNECTIONS
+            || !self.members.observers().contains_key(&member)
+        {
+            return Some(false);
+        }
+        let build = self.builds.met(member)?;
+        Some(build.newest >= REVERSE_CONNECTIONS && !self.builds.is_controller(member))
+    }
+
+    /// Waits for the first DNS lookups of these hosts, before a question that is asked only once and in little time.
+    pub(crate) async fn await_lookups(&self, addresses: &[HostPort]) {
+        let lookups = addresses.iter().map(|it| self.network.resolve(&it.host));
+        let _ = tokio::time::timeout(LOOKUP_PATIENCE, futures::future::join_all(lookups)).await;
     }
 
     /// Returns the time limit for a new connection and its greeting, which take two round trips.
@@ -130,13 +167,7 @@ impl PeerClient {
         match slot.as_ref() {
             Some(connection) if !connection.is_ended() => Arc::clone(connection),
             _ => {
-                let hello = Hello {
-                    node_id: self.options.node_id,
-                    directory_id: self.options.directory_id,
-                    cluster_id: self.options.cluster_id.lock().clone(),
-                    expected_directory: self.expected_directory,
-                    kind: self.kind,
-                };
+                let hello = self.options.hello(self.kind, self.expected_directory);
                 let options = Arc::clone(&self.options);
                 let connection =
                     Arc::new(PeerConnection::open(options, self.target.clone(), hello));

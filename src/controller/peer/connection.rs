@@ -13,11 +13,14 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 
 use crate::peer::frame::{self, Greeting, Hello, Introduction};
 use crate::peer::message::{PeerRequest, PeerResponse};
 use crate::peer::presence::PeerSession;
+use crate::peer::reverse::Use;
 use crate::peer::{Build, PeerClientOptions, PeerError, edge};
+use ottla_net::dns::LOOKUP_OF;
 use ottla_net::transport::{BoxStream, HostPort};
 use ottla_types::{DirectoryId, IncarnationId, NodeId, watch};
 
@@ -26,6 +29,13 @@ const QUEUE_FRAMES: usize = 64;
 
 /// After this time plus a round trip, another attempt to connect starts beside the earlier ones.
 const DIAL_AGAIN: Duration = Duration::from_millis(300);
+
+/// A connection to another node than its address names ends after this time, so that the name is looked up again.
+pub(crate) const MISDIRECTED: Duration = Duration::from_secs(1);
+
+/// After its start a controller waits this long for observers to connect. Then it also dials them: they may run 0.3.0.
+const OBSERVER_WAIT: Duration = Duration::from_millis(700);
+const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 /// A connection with this many unanswered requests in a row is taken for dead.
 const UNANSWERED_LIMIT: u32 = 10;
@@ -47,8 +57,8 @@ pub struct Identity {
 
 /// The peer at the other end.
 #[derive(Debug, Clone)]
-struct Met {
-    identity: Identity,
+pub(crate) struct Met {
+    pub(crate) identity: Identity,
     /// The version of the RPC that both sides agreed on.
     version: u16,
     build: Arc<Build>,
@@ -88,19 +98,18 @@ impl PeerConnection {
         let end = EndsWhenDropped { shared: Arc::clone(&shared), target: name.clone() };
         tasks.spawn(async move {
             let options = connecting_with;
-            let connecting = connect(&options, &target, &hello);
-            let patience = options.patience_with_connections();
-            let connected = tokio::time::timeout(patience, connecting).await;
-            let error = match connected {
-                Err(_) => PeerError::Unreachable {
-                    target: end.target.clone(),
-                    reason: "timed out".to_owned(),
-                },
-                Ok(Err(error)) => error,
-                Ok(Ok((stream, met, session))) => {
+            let error = match connect(&options, &target, &hello).await {
+                Err(error) => error,
+                Ok((stream, met, session)) => {
                     let version = met.version;
+                    let is_misdirected =
+                        options.members.is_misdirected(&target, met.identity.node_id);
                     end.shared.status.send_replace(Status::Open(met));
-                    exchange(stream, queue, &end.shared, (version, &session)).await;
+                    tokio::select! {
+                        biased;
+                        () = exchange(stream, queue, &end.shared, (version, &session)) => {}
+                        () = sleep(MISDIRECTED), if is_misdirected => {}
+                    }
                     PeerError::Closed { target: end.target.clone() }
                 }
             };
@@ -202,13 +211,67 @@ async fn dial(options: &PeerClientOptions, target: &HostPort) -> io::Result<BoxS
     loop {
         dials.push(options.network.connect(target));
         let patience = DIAL_AGAIN + options.round_trips.longest();
-        if let Ok(Some(dialled)) = tokio::time::timeout(patience, dials.next()).await {
+        if let Ok(Some(dialled)) = timeout(patience, dials.next()).await {
             return dialled;
         }
     }
 }
 
-async fn connect(
+/// Takes a connection that the peer has opened for this node, or dials it.
+async fn open(
+    options: &PeerClientOptions,
+    target: &HostPort,
+    hello: &Hello,
+) -> io::Result<BoxStream> {
+    let Some(member) =
+        hello.expected_directory.filter(|it| options.is_reversed(*it) != Some(false))
+    else {
+        return dial(options, target).await;
+    };
+    let dialled = async {
+        loop {
+            match options.is_reversed(member) {
+                Some(false) => return dial(options, target).await,
+                None if options.presence.age() > OBSERVER_WAIT => match dial(options, target).await
+                {
+                    Ok(stream) => return Ok(stream),
+                    Err(_) => sleep(DIAL_AGAIN).await,
+                },
+                Some(true) | None => sleep(LOOK_AGAIN).await,
+            }
+        }
+    };
+    tokio::select! {
+        biased;
+        taken = options.reverse.take(member, Use::Peer) => taken,
+        dialled = dialled => dialled,
+    }
+}
+
+/// Connects and greets, within the time limit. A slow DNS lookup goes on for the next attempt.
+pub(crate) async fn connect(
+    options: &PeerClientOptions,
+    target: &HostPort,
+    hello: &Hello,
+) -> Result<(BoxStream, Met, PeerSession), PeerError> {
+    let patience = options.patience_with_connections();
+    let unreachable = |reason: &str| PeerError::Unreachable {
+        target: target.to_string(),
+        reason: reason.to_owned(),
+    };
+    let is_dialled =
+        hello.expected_directory.is_none_or(|it| options.is_reversed(it) == Some(false));
+    if is_dialled {
+        let found = timeout(patience, options.network.resolve(&target.host)).await;
+        let found = found
+            .map_err(|_| unreachable(&format!("{LOOKUP_OF} {} has no answer yet", target.host)))?;
+        found.map_err(|error| unreachable(&error.to_string()))?;
+    }
+    let silence = if is_dialled { "timed out" } else { "it has not connected to this controller" };
+    timeout(patience, greet(options, target, hello)).await.map_err(|_| unreachable(silence))?
+}
+
+async fn greet(
     options: &PeerClientOptions,
     target: &HostPort,
     hello: &Hello,
@@ -219,7 +282,7 @@ async fn connect(
     };
     let refused = |reason| PeerError::Refused { target: target.to_string(), reason };
     let builds = &options.builds;
-    let mut stream = dial(options, target).await.map_err(unreachable)?;
+    let mut stream = open(options, target, hello).await.map_err(unreachable)?;
     let introduction = options.introduction();
     frame::write_hello(&mut stream, hello, &introduction).await.map_err(unreachable)?;
     let (greeting, terms) = frame::read_greeting(&mut stream).await.map_err(unreachable)?;

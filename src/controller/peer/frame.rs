@@ -18,6 +18,9 @@ pub const MAX_FRAME_BYTES: usize = 16 << 20;
 
 const MAX_HELLO_BYTES: usize = 64 << 10;
 
+/// The first two bytes with which a TLS listener refuses anything else.
+const TLS_ALERT: usize = 0x1503;
+
 /// The purpose of a connection. Each pair of nodes has one connection per kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Kind {
@@ -27,6 +30,8 @@ pub enum Kind {
     Snapshot,
     /// Heartbeats, commands, formation.
     Requests,
+    /// A broker opens it for a controller to use (`reverse`). Since version 8.
+    Reverse,
 }
 
 /// The first message of the node that opens a connection.
@@ -145,7 +150,13 @@ pub async fn write_greeting<W: AsyncWrite + Unpin>(
 
 /// Receives the answer to a [`Hello`], and the terms; a node of release 0.1.0 sends none.
 pub async fn read_greeting<R: AsyncRead + Unpin>(stream: &mut R) -> io::Result<(Greeting, Terms)> {
-    let body = read_block(stream, MAX_HELLO_BYTES).await?;
+    let body = read_block(stream, MAX_HELLO_BYTES).await.map_err(|error| match error.kind() {
+        kind @ io::ErrorKind::UnexpectedEof => io::Error::new(
+            kind,
+            "it closes the connection without a greeting: check the port, the security protocol and super.users there",
+        ),
+        _ => error,
+    })?;
     let (greeting, terms) = decode_two(&body)?;
     let first = || Terms { version: FIRST, introduction: Introduction::first_release() };
     Ok((greeting, terms.unwrap_or_else(first)))
@@ -217,10 +228,11 @@ fn length(bytes: usize) -> io::Result<[u8; 4]> {
 async fn read_block<R: AsyncRead + Unpin>(stream: &mut R, limit: usize) -> io::Result<Vec<u8>> {
     let length = stream.read_u32().await? as usize;
     if length > limit {
-        return Err(io::Error::new(
-            io::ErrorKind::InvalidData,
-            format!("a block claims {length} bytes"),
-        ));
+        let message = match length >> 16 {
+            TLS_ALERT => "it speaks TLS at this port, and this node does not: check listener.security.protocol.map".to_owned(),
+            _ => format!("a block claims {length} bytes"),
+        };
+        return Err(io::Error::new(io::ErrorKind::InvalidData, message));
     }
     read_bytes(stream, length).await
 }

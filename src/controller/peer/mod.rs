@@ -16,6 +16,7 @@
 //! - [`connection`]: one connection, on the side that opened it
 //! - [`client`]: a connection that is made again when it breaks
 //! - [`server`]: one connection, on the side that accepted it
+//! - [`reverse`]: connections that brokers open for controllers; [`members`]: who is expected at which address
 //!
 //! # Rolling upgrades
 //!
@@ -32,8 +33,10 @@ pub mod client;
 pub mod connection;
 mod edge;
 pub mod frame;
+pub mod members;
 pub mod message;
 pub mod presence;
+pub mod reverse;
 pub mod round_trips;
 pub mod server;
 mod version5;

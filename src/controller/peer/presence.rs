@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -19,15 +20,29 @@ const SILENCE: Duration = Duration::from_secs(1);
 /// The processes with which this node is connected.
 pub struct Presence {
     clock: Arc<dyn Clock>,
+    began: Monotonic,
+    sessions: AtomicU64,
     holders: Mutex<BTreeMap<DirectoryId, Holder>>,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug)]
 struct Holder {
     process: IncarnationId,
     node_id: NodeId,
-    connections: u32,
+    /// The time at which each open connection was last heard.
+    connections: BTreeMap<u64, Monotonic>,
     heard: Monotonic,
+}
+
+impl Holder {
+    fn is_present(&self, now: Monotonic) -> bool {
+        !self.connections.is_empty() && now.since(self.heard) < SILENCE
+    }
+
+    /// Nodes of 0.1.0 do not name their process.
+    fn is(&self, node_id: NodeId, process: IncarnationId) -> bool {
+        self.node_id == node_id && [process, IncarnationId::ZERO].contains(&self.process)
+    }
 }
 
 /// A connection with a process. It counts until it is dropped.
@@ -36,6 +51,7 @@ pub struct PeerSession {
     presence: Arc<Presence>,
     directory: DirectoryId,
     process: IncarnationId,
+    number: u64,
 }
 
 /// Another process holds the directory.
@@ -58,7 +74,34 @@ impl Taken {
 
 impl Presence {
     pub fn new(clock: Arc<dyn Clock>) -> Presence {
-        Presence { clock, holders: Mutex::default() }
+        Presence {
+            began: clock.monotonic(),
+            sessions: AtomicU64::new(0),
+            clock,
+            holders: Mutex::default(),
+        }
+    }
+
+    /// The time that other processes have had to connect.
+    pub fn age(&self) -> Duration {
+        self.clock.monotonic().since(self.began)
+    }
+
+    /// True if a process with that directory is connected, and was heard a moment ago.
+    pub fn is_held(&self, directory: DirectoryId) -> bool {
+        let now = self.clock.monotonic();
+        self.holders.lock().get(&directory).is_some_and(|it| it.is_present(now))
+    }
+
+    /// True if a connection with that process is open. One that fell silent long before its others may be half-open.
+    pub fn is_connected(&self, node_id: NodeId, process: IncarnationId) -> bool {
+        let is_open = |it: &Holder| it.connections.values().any(|at| it.heard.since(*at) < SILENCE);
+        self.holders.lock().values().any(|it| it.is(node_id, process) && is_open(it))
+    }
+
+    /// True if that process is the last with its directory that has been connected.
+    pub fn has_met(&self, node_id: NodeId, process: IncarnationId) -> bool {
+        self.holders.lock().values().any(|it| it.is(node_id, process))
     }
 
     /// Records a new connection with that process.
@@ -73,17 +116,18 @@ impl Presence {
     ) -> Result<PeerSession, Taken> {
         let heard = self.clock.monotonic();
         let mut holders = self.holders.lock();
-        let newcomer = Holder { process, node_id, connections: 0, heard };
-        let holder = holders.entry(directory).or_insert(newcomer);
+        let newcomer = || Holder { process, node_id, connections: BTreeMap::new(), heard };
+        let holder = holders.entry(directory).or_insert_with(newcomer);
         if holder.process != process {
-            if holder.connections > 0 && heard.since(holder.heard) < SILENCE {
+            if holder.is_present(heard) {
                 return Err(Taken { directory, node_id: holder.node_id });
             }
-            *holder = newcomer;
+            *holder = newcomer();
         }
-        holder.connections += 1;
+        let number = self.sessions.fetch_add(1, Ordering::Relaxed);
+        holder.connections.insert(number, heard);
         holder.heard = heard;
-        Ok(PeerSession { presence: Arc::clone(self), directory, process })
+        Ok(PeerSession { presence: Arc::clone(self), directory, process, number })
     }
 }
 
@@ -91,7 +135,10 @@ impl PeerSession {
     /// Records that the process has sent something.
     pub fn note_heard(&self) {
         let now = self.presence.clock.monotonic();
-        self.change(|holder| holder.heard = now);
+        self.change(|holder| {
+            holder.heard = now;
+            holder.connections.insert(self.number, now);
+        });
     }
 
     /// A process that has lost its directory in the meantime changes nothing.
@@ -107,7 +154,7 @@ impl PeerSession {
 
 impl Drop for PeerSession {
     fn drop(&mut self) {
-        self.change(|holder| holder.connections = holder.connections.saturating_sub(1));
+        self.change(|holder| _ = holder.connections.remove(&self.number));
     }
 }
 
@@ -149,5 +196,20 @@ mod tests {
         assert!(enter(1).is_err(), "who comes back late finds the place taken");
         drop(successor);
         assert!(enter(3).is_ok(), "a process that has ended holds nothing");
+    }
+
+    #[test]
+    fn half_open_connection_does_not_hide_the_end_of_the_others() {
+        let clock = Arc::new(ottla_types::clock::ManualClock::at(ottla_types::TimestampMs(0)));
+        let presence = Arc::new(Presence::new(clock.clone()));
+        let (node, process) = (NodeId(1), IncarnationId(uuid::Uuid::from_u128(1)));
+        let enter = || presence.enter(DirectoryId::from(1), node, process).unwrap();
+        let _half_open = enter();
+        clock.advance(SILENCE);
+        let working = enter();
+        clock.advance(SILENCE * 5);
+        assert!(presence.is_connected(node, process), "it may be paused");
+        drop(working);
+        assert!(!presence.is_connected(node, process));
     }
 }

@@ -12,9 +12,10 @@ use tokio::task::JoinSet;
 
 use crate::peer::build::{Build, FIRST};
 use crate::peer::edge;
-use crate::peer::frame::{self, Greeting, Hello, Introduction, Terms};
+use crate::peer::frame::{self, Greeting, Hello, Introduction, Kind, Terms};
 use crate::peer::message::{PeerRequest, PeerResponse};
 use crate::peer::presence::PeerSession;
+use ottla_net::BoxStream;
 use ottla_types::{DirectoryId, NodeId};
 
 /// Maximum number of requests of one connection that are handled at a time; further frames wait.
@@ -49,6 +50,10 @@ pub trait PeerService: Send + Sync + 'static {
     fn handle(&self, peer: Arc<Hello>, request: PeerRequest) -> BoxFuture<'static, PeerResponse>;
     /// Called when the peer's connection has ended.
     fn closed(&self, peer: &Hello);
+    /// Keeps a connection that the peer has opened for this node's requests.
+    fn park(&self, _peer: DirectoryId, _stream: BoxStream) -> BoxFuture<'_, io::Result<()>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
 }
 
 /// Serves one connection until it ends or `stop` completes. The stream begins with the magic.
@@ -80,6 +85,14 @@ where
             return Ok(());
         }
     };
+    if hello.kind == Kind::Reverse {
+        drop(welcome);
+        return tokio::select! {
+            biased;
+            () = stop => Ok(()),
+            result = service.park(hello.directory_id, Box::new(stream)) => result,
+        };
+    }
     let hello = Arc::new(hello);
     let result = tokio::select! {
         biased;

@@ -344,7 +344,8 @@ fn enum_variants_keep_their_released_numbers() {
         variants::<ElectionType>("ElectionType"),
         variants::<FenceCause>("FenceCause"),
         variants::<FeatureUpdateKind>("FeatureUpdateKind"),
-        variants::<Kind>("Kind"),
+        // Version 8 has added one, at the end.
+        variants::<Kind>("Kind").trim_end_matches(" Reverse").to_owned(),
         variants::<ResourceType>("ResourceType"),
         variants::<PatternType>("PatternType"),
         variants::<PatternFilter>("PatternFilter"),

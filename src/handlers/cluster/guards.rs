@@ -12,8 +12,14 @@ use ottla_protocol::messages::sasl_authenticate::SaslAuthenticateRequest;
 use ottla_protocol::messages::sasl_handshake::SaslHandshakeRequest;
 use ottla_protocol::messages::unregister_broker::UnregisterBrokerRequest;
 use ottla_protocol::messages::unregister_controller::UnregisterControllerRequest;
+use ottla_protocol::own::confirm_leadership::{
+    ConfirmLeadershipRequest, ConfirmLeadershipResponse,
+};
 use ottla_protocol::own::describe_activity::DescribeActivityRequest;
 use ottla_protocol::own::describe_timeline::DescribeTimelineRequest;
+use ottla_security::acl::Operation::ClusterAction;
+use ottla_security::acl::ResourceType::Cluster;
+use ottla_types::ErrorCode;
 
 open_to_all! { ApiVersionsRequest SaslHandshakeRequest SaslAuthenticateRequest }
 
@@ -37,5 +43,21 @@ impl Guarded for DescribeClusterRequest {
                 response.cluster_authorized_operations = rights.cluster_operations();
             }
         })
+    }
+}
+
+impl Guarded for ConfirmLeadershipRequest {
+    const NEEDS: Needs = &[&[(ClusterAction, Cluster)]];
+
+    fn guard(&mut self, _: i16, rights: &Rights) -> Verdict<Self::Response> {
+        Verdict::of(rights.cluster(ClusterAction), || ConfirmLeadershipResponse {
+            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+            ..Default::default()
+        })
+    }
+
+    /// A quota for all clients would stop the partitions of a broker without a controller.
+    fn is_exempt_from_quotas(&self, _: i16, rights: Option<&Rights>) -> bool {
+        rights.is_none_or(|rights| rights.sees_cluster(ClusterAction))
     }
 }

@@ -4,10 +4,12 @@
 //! - `describe_cluster`, `describe_quorum`: the nodes; `describe_timeline`: events;
 //!   `describe_activity`: recent traffic
 //! - `unregister_broker`, `quorum_changes`: the only ones that change anything
+//! - `confirm_leadership`: between brokers, in the place of a controller
 //! - `sasl`: SASL requests where no authentication is under way
 //! - `guards`: the rights that each API needs
 
 pub mod api_versions;
+mod confirm_leadership;
 mod describe_activity;
 pub(super) mod describe_cluster;
 mod describe_quorum;
@@ -22,6 +24,7 @@ use std::sync::Arc;
 use crate::dispatch::DispatchRow;
 use crate::parts::{BrokerWork, Parts};
 
+use confirm_leadership::ConfirmLeadership;
 use describe_activity::DescribeActivity;
 use describe_cluster::{DescribeCluster, EndpointType};
 use describe_quorum::DescribeQuorum;
@@ -58,6 +61,7 @@ pub(super) fn admin_rows(parts: &Parts, endpoint_type: EndpointType) -> Vec<Disp
 pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
     let (activity, replicas) = (Arc::clone(work.activity), Arc::clone(work.replicas));
     vec![
+        DispatchRow::new(ConfirmLeadership { replicas: Arc::clone(&replicas) }),
         DispatchRow::describing(DescribeTimeline { metadata: parts.metadata() }, &parts.large),
         DispatchRow::describing(DescribeActivity { activity, replicas }, &parts.large),
     ]

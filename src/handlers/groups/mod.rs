@@ -79,7 +79,7 @@ pub(super) fn rows(
         DispatchRow::describing(ConsumerGroupDescribe { groups: groups(), protocol }, large),
     ];
     let of_coordinator = after_takeover(work.groups.shards(), of_coordinator);
-    let mut rows = while_leading(work.lifecycle, of_coordinator);
+    let mut rows = while_leading(work, of_coordinator);
     // Every broker answers this one.
     let find_coordinator = FindCoordinator {
         metadata: metadata(),

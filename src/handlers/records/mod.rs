@@ -74,5 +74,5 @@ pub(super) fn rows(
         DispatchRow::new(DeleteRecords { replicas: replicas() }),
         DispatchRow::new(SearchRecords { replicas: replicas(), searches, schemas: schemas() }),
     ];
-    while_leading(work.lifecycle, rows)
+    while_leading(work, rows)
 }

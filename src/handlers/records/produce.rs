@@ -101,7 +101,7 @@ impl Handler for Produce {
         }
         let is_settled = |waiting: &Waiting| {
             let (partition, produced) = &waiting.appended;
-            partition.committed(produced) == Some(Ok(()))
+            partition.committed(produced) == Some(Ok(())) && !partition.needs_confirmation(produced)
         };
         if waiting.iter().all(is_settled) {
             self.leaders.complete_produce(&mut response, version, &context.listener);

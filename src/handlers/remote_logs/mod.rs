@@ -25,5 +25,5 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
         DispatchRow::describing(describe, &parts.large),
         DispatchRow::new(VerifyRemoteLog::new(parts, replicas(), tiering())),
     ];
-    while_leading(work.lifecycle, rows)
+    while_leading(work, rows)
 }

@@ -20,5 +20,5 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
     let coordinator = &work.remote.coordinator;
     let handler = RemoteLogMetadata { coordinator: Arc::clone(coordinator) };
     let rows = vec![DispatchRow::new(handler).compressing(&parts.large)];
-    while_leading(work.lifecycle, after_takeover(coordinator.shards(), rows))
+    while_leading(work, after_takeover(coordinator.shards(), rows))
 }

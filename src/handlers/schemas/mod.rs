@@ -23,5 +23,5 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
         metadata: parts.metadata(),
         auto_create: parts.auto_create(),
     })];
-    while_leading(work.lifecycle, rows)
+    while_leading(work, rows)
 }

@@ -54,5 +54,5 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
         DispatchRow::new(DeleteShareGroupOffsets { groups: groups(), metadata: metadata() })
             .compressing(large),
     ];
-    while_leading(work.lifecycle, after_takeover(work.groups.shards(), rows))
+    while_leading(work, after_takeover(work.groups.shards(), rows))
 }

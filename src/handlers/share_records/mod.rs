@@ -41,5 +41,5 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
         DispatchRow::new(DescribeSleepers { partitions: partitions() }),
         DispatchRow::new(AlterSleepers { partitions: partitions() }),
     ];
-    while_leading(work.lifecycle, rows)
+    while_leading(work, rows)
 }

@@ -42,5 +42,5 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
         row::<DeleteShareGroupStateRequest>(coordinator),
         row::<ReadShareGroupStateSummaryRequest>(coordinator),
     ];
-    while_leading(work.lifecycle, after_takeover(coordinator.shards(), rows))
+    while_leading(work, after_takeover(coordinator.shards(), rows))
 }

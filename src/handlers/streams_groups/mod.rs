@@ -59,5 +59,5 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
         DispatchRow::describing(describe, &parts.large),
         DispatchRow::new(update),
     ];
-    while_leading(work.lifecycle, after_takeover(work.groups.shards(), rows))
+    while_leading(work, after_takeover(work.groups.shards(), rows))
 }

@@ -23,6 +23,8 @@ mod write_txn_markers;
 
 use std::sync::Arc;
 
+use tokio::task::JoinSet;
+
 use crate::dispatch::DispatchRow;
 use crate::leadership::while_leading;
 use crate::parts::{BrokerWork, Parts};
@@ -40,11 +42,16 @@ use txn_offset_commit::TxnOffsetCommit;
 use write_txn_markers::WriteTxnMarkers;
 
 /// Returns the rows that only brokers serve.
-pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
+pub(super) fn rows(
+    parts: &Parts,
+    work: &BrokerWork<'_>,
+    tasks: &mut JoinSet<()>,
+) -> Vec<DispatchRow> {
     let metadata = || parts.metadata();
     let transactions = || Arc::clone(&work.transaction_services.transactions);
     let producer_ids = Arc::new(ProducerIds::new(parts.link(), metadata()));
     let producer_ids = || Arc::clone(&producer_ids);
+    tasks.spawn(producer_ids().prefetch(Arc::clone(work.lifecycle)));
     let large = &parts.large;
     let of_coordinator = vec![
         DispatchRow::new(InitProducerId {
@@ -73,5 +80,5 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
     ];
     rows.extend(after_takeover(work.transaction_services.transactions.shards(), of_coordinator));
     rows.extend(after_takeover(work.groups.shards(), of_groups_coordinator));
-    while_leading(work.lifecycle, rows)
+    while_leading(work, rows)
 }

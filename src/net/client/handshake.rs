@@ -17,15 +17,24 @@ const API: ottla_protocol::ApiKey = ApiVersionsRequest::API;
 /// By this name Ottla's own clients, those of its nodes too, make themselves known.
 pub const SOFTWARE_NAME: &str = "ottla";
 
-/// Later versions only add fields that we do not send, and most brokers would have to be asked
-/// twice.
+/// With a later version most brokers would have to be asked twice.
 const REQUEST_VERSION: i16 = 4;
+
+/// The first version that names the expected broker.
+const EXPECTING_VERSION: i16 = 5;
 
 /// Returns the versions that the broker supports, by API key.
 pub async fn versions(
     connection: &Connection,
 ) -> Result<BTreeMap<i16, RangeInclusive<i16>>, ClientError> {
-    let mut response = request_versions(connection, REQUEST_VERSION).await?;
+    let expects = connection.options.expected_broker.is_some();
+    let first = if expects { EXPECTING_VERSION } else { REQUEST_VERSION };
+    let mut response = request_versions(connection, first).await?;
+    if response.error_code == ErrorCode::RebootstrapRequired.code() {
+        let reason = "another broker answers there: look at DNS and advertised.listeners";
+        let address = connection.address().clone();
+        return Err(ClientError::NotAdmitted { address, reason: reason.to_owned() });
+    }
     if response.error_code == ErrorCode::UnsupportedVersion.code() {
         let theirs = response.api_keys.iter().find(|row| row.api_key == API.code());
         // Brokers before 2.4 do not list their versions; all of them know version 0.
@@ -70,6 +79,9 @@ pub fn introduction() -> ApiVersionsRequest {
 /// Also says for whom the connection is used.
 fn first_request(connection: &Connection) -> ApiVersionsRequest {
     let mut request = introduction();
+    if let Some((cluster_id, node_id)) = &connection.options.expected_broker {
+        (request.cluster_id, request.node_id) = (Some((&**cluster_id).into()), node_id.0);
+    }
     if let Some(requester) = &connection.shared.caller.requester {
         requester.claim_in(&mut request);
     }

@@ -47,6 +47,8 @@ pub struct ClientOptions {
     pub max_response_bytes: usize,
     /// The maximum number of unanswered requests.
     pub max_in_flight: usize,
+    /// The cluster id and node id that the broker must have (KIP-1242). A stale name may lead to another one.
+    pub expected_broker: Option<(Arc<str>, ottla_types::NodeId)>,
 }
 
 impl Default for ClientOptions {
@@ -57,6 +59,7 @@ impl Default for ClientOptions {
             request_timeout: Duration::from_secs(30),
             max_response_bytes: 128 << 20,
             max_in_flight: 1_000,
+            expected_broker: None,
         }
     }
 }

@@ -228,6 +228,10 @@ impl Network for SecureNetwork {
         self.inner.probe(address)
     }
 
+    fn resolve<'a>(&'a self, host: &'a str) -> BoxFuture<'a, io::Result<Vec<String>>> {
+        self.inner.resolve(host)
+    }
+
     fn bind<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
         self.inner.bind(address)
     }

@@ -11,6 +11,7 @@
 //! - `group_lag`: the lag of groups where another broker leads
 //! - `balancer`: the cluster balances and heals itself, if this node is the active controller;
 //!   `internal_topics`: they get more replicas when brokers join
+//! - [`unreachable`](mod@unreachable): has a broker fenced to which no other can connect
 
 pub mod balancer;
 pub mod cleaner;
@@ -24,4 +25,5 @@ pub mod log_ends;
 pub mod lost_brokers;
 pub mod mending;
 pub mod scrubber;
+pub mod unreachable;
 pub mod verification;

@@ -12,16 +12,21 @@ use ottla_client::options::{ConsumerOptions, Reset};
 use ottla_client::properties::Properties;
 use ottla_metadata::topic_name::SCHEMAS;
 use ottla_schema::registry::{Record, Registry};
-use ottla_types::{Offset, TopicId, TopicPartition};
+use ottla_types::{ExponentialBackoff, Offset, TopicId, TopicPartition};
 
 /// The pause before the topic is read again after an error.
 const PAUSE: Duration = Duration::from_millis(200);
+
+/// The same on a controller that has read nothing since the last error. It may have no way to the brokers at all.
+const CONTROLLER_BACKOFF: ExponentialBackoff =
+    ExponentialBackoff::new(PAUSE, Duration::from_secs(60));
 
 impl Schemas {
     /// Follows the topic until the node stops, once `gate` is open: then the metadata are recent.
     pub async fn follow(self: Arc<Self>, gate: Gate) {
         gate.opened().await;
         let mut versions = self.metadata.subscribe();
+        let mut failures = 0;
         loop {
             versions.borrow_and_update();
             let Some(topic) = self.topic() else {
@@ -42,8 +47,14 @@ impl Schemas {
                 biased;
                 () = gone => {}
                 Err(error) = self.read() => {
-                    tracing::warn!(%error, "the topic _schemas is read again from its start");
-                    tokio::time::sleep(PAUSE).await;
+                    if self.client.is_of_broker() || self.applied.borrow().is_some() {
+                        failures = 0;
+                    }
+                    if failures == 0 {
+                        tracing::warn!(%error, "the topic _schemas is read again from its start");
+                    }
+                    tokio::time::sleep(CONTROLLER_BACKOFF.pause_after(failures)).await;
+                    failures = failures.saturating_add(1);
                 }
             }
             // What was read before stays visible until the new state is complete.

@@ -1,7 +1,7 @@
 //! How this node makes itself known to the others: by the settings of the listener at which it reaches
 //! them.
 
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Once, OnceLock, Weak};
 
 use arc_swap::ArcSwap;
 
@@ -20,6 +20,7 @@ pub struct Dialers {
     seeds: Arc<[HostPort]>,
     /// Knows the others, once it runs. All other nodes are reached at the brokers' listener.
     quorum: Arc<OnceLock<Weak<Controller>>>,
+    warned: Arc<Once>,
 }
 
 impl Dialers {
@@ -36,6 +37,7 @@ impl Dialers {
                 false => config.voters.iter().map(|voter| voter.address.clone()).collect(),
             },
             quorum: Arc::default(),
+            warned: Arc::new(Once::new()),
         };
         dialers.renew(config, 0)?;
         Ok(dialers)
@@ -46,7 +48,17 @@ impl Dialers {
     /// # Errors
     /// A store cannot be used. Nothing has changed then.
     pub fn renew(&self, config: &BrokerConfig, now_s: i64) -> Result<(), TlsError> {
-        let to_brokers = renewed(&self.to_brokers, &config.security.to_brokers, now_s)?;
+        let to_brokers = match renewed(&self.to_brokers, &config.security.to_brokers, now_s) {
+            Ok(dialer) => dialer,
+            Err(error) if config.is_broker => return Err(error),
+            // All nodes may share their settings, while only brokers have that key store.
+            Err(error) => {
+                self.warned.call_once(|| {
+                    tracing::warn!("{error}. A controller needs that only for its console and for brokers of 0.3.0");
+                });
+                self.to_brokers.load_full()
+            }
+        };
         let to_controllers = renewed(&self.to_controllers, &config.security.to_controllers, now_s)?;
         self.to_brokers.store(to_brokers);
         self.to_controllers.store(to_controllers);

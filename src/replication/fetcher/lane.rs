@@ -215,6 +215,7 @@ async fn connect(peers: &Peers, leader: NodeId) -> Result<Link, FetchError> {
         client_id: format!("broker-{}-fetcher", peers.context.node),
         connect_timeout: options.socket_timeout,
         request_timeout: options.socket_timeout + options.fetch_wait_max,
+        expected_broker: peers.image().cluster_id.clone().zip(Some(leader)),
         ..ClientOptions::default()
     };
     Ok(Link::connect(&peers.network, &address, client).await?)

@@ -129,6 +129,8 @@ pub struct LeaderState {
     /// An earlier attempt at the pending proposal may have succeeded.
     outcome_unknown: bool,
     no_expand_before: Monotonic,
+    /// True while no change of the ISR is proposed (rule `outage`).
+    is_frozen: bool,
 }
 
 /// The state at the beginning of a leader epoch.
@@ -177,6 +179,7 @@ impl LeaderState {
             next_proposal: 0,
             outcome_unknown: false,
             no_expand_before: Monotonic::default(),
+            is_frozen: false,
         }
     }
 
@@ -229,6 +232,10 @@ impl LeaderState {
 
     pub(crate) fn set_synced_end(&mut self, synced_end: Option<Offset>) {
         self.synced_end = synced_end;
+    }
+
+    pub(crate) fn set_frozen(&mut self, is_frozen: bool) {
+        self.is_frozen = is_frozen;
     }
 
     pub fn set_min_isr(&mut self, min_isr: usize) {
@@ -299,6 +306,7 @@ impl LeaderState {
             || !in_sync
             || !self.is_eligible(node, around.standings)
             || around.now < self.no_expand_before
+            || self.is_frozen
         {
             return None;
         }
@@ -331,7 +339,7 @@ impl LeaderState {
         };
         let removing: BTreeSet<NodeId> =
             isr.iter().copied().filter(|node| *node != self.local && lags(node)).collect();
-        if removing.is_empty() {
+        if removing.is_empty() || self.is_frozen {
             return None;
         }
         let (isr, proposal) = (isr.clone(), self.proposal_id());
@@ -502,6 +510,12 @@ impl LeaderState {
         self.isr.maximal_contains(node)
             || self.elr.contains(&node)
             || self.last_in_sync.contains(&node)
+    }
+
+    /// The followers of which one would be the next to lead (rule `outage`).
+    pub(crate) fn successors(&self, allows_unclean_election: bool) -> Vec<NodeId> {
+        let followers = self.followers.keys().copied();
+        followers.filter(|it| allows_unclean_election || self.may_be_elected(*it)).collect()
     }
 
     /// The running followers that may be elected, and are not known to start at `offset` or later.

@@ -75,7 +75,7 @@ impl Partition {
     /// does so for itself. Followers also hear of it, as of every move of their leader's log start.
     pub async fn apply_retention(&self, now: TimestampMs) -> Result<usize, StorageError> {
         // Without a session the broker may have missed a longer retention. A full disk keeps its session.
-        if self.check_live().is_err() {
+        if self.check_session().is_err() {
             return Ok(0);
         }
         let removed = self.log().delete_old_segments(now).await?;

@@ -3,11 +3,9 @@
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
-
 use super::Partition;
 use crate::waiters::{Interest, Waiter, WaiterKey};
-use ottla_types::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset};
 
 impl Partition {
     /// The leader epoch in which this node leads the partition, even if its session with the
@@ -15,12 +13,6 @@ impl Partition {
     pub fn leadership_epoch(&self) -> Option<LeaderEpoch> {
         let standing = self.role.read();
         standing.leading().ok().map(|_| standing.leader_epoch)
-    }
-
-    /// True if `leader_epoch` is known to have outlasted this call (rule `confirmation`).
-    pub fn confirm_leader_epoch(&self, leader_epoch: LeaderEpoch) -> BoxFuture<'static, bool> {
-        let (topic_id, partition) = (self.topic_id, self.topic_partition.partition);
-        self.node.host.confirm_leader_epoch(TopicIdPartition { topic_id, partition }, leader_epoch)
     }
 
     /// The offset up to which appends of the epoch `leader_epoch` may be acknowledged: the high

@@ -291,7 +291,7 @@ impl Partition {
     }
 
     fn check_leads_mirror(&self, standing: &Standing) -> Result<(), MirrorError> {
-        self.check_live().map_err(MirrorError::of_role)?;
+        self.check_session().map_err(MirrorError::of_role)?;
         standing.leading().map_err(MirrorError::of_role)?;
         match standing.phase {
             Phase::Writable => Err(MirrorError::NotMirroring),

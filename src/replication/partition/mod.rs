@@ -8,6 +8,7 @@
 //! - `forget`: deletes the oldest records
 //! - `remote`: waits for records in remote storage, and keeps the log's offsets in step with it
 //! - `leadership`: one leader epoch of this node, as a coordinator sees it
+//! - `confirm`: whether it may still serve, with a controller or without
 //! - `switch`: replaces the log by another
 //! - `transactions`: lets producers into transactions, and ends these
 //! - `describe`: describes the replica for tools
@@ -16,6 +17,7 @@
 //! then the state within it, then the log's own locks. No other lock is held across an await, and
 //! none while records are read.
 
+mod confirm;
 mod describe;
 mod follow;
 mod forget;
@@ -86,6 +88,7 @@ pub struct Partition {
     /// True while it is among the node's unsynced leaders.
     awaits_sync: AtomicBool,
     validates_schemas: AtomicBool,
+    allows_unclean_election: AtomicBool,
     is_leader_throttled: AtomicBool,
     is_follower_throttled: AtomicBool,
     /// True while the cluster moves replicas of the partition by itself.
@@ -194,6 +197,7 @@ impl Partition {
             flush_before_ack: AtomicBool::new(config.flush_before_ack),
             awaits_sync: AtomicBool::new(false),
             validates_schemas: AtomicBool::new(config.validates_schemas),
+            allows_unclean_election: AtomicBool::new(config.unclean_leader_election),
             is_leader_throttled: AtomicBool::new(throttled.leader.has(index)),
             is_follower_throttled: AtomicBool::new(throttled.follower.has(index)),
             is_balanced: AtomicBool::new(throttled.balanced.has(index)),
@@ -270,6 +274,7 @@ impl Partition {
             self.waiters.wake_all();
         }
         self.validates_schemas.store(config.validates_schemas, Ordering::Release);
+        self.allows_unclean_election.store(config.unclean_leader_election, Ordering::Release);
         let index = self.topic_partition.partition;
         self.is_leader_throttled.store(throttled.leader.has(index), Ordering::Release);
         self.is_follower_throttled.store(throttled.follower.has(index), Ordering::Release);
@@ -287,15 +292,8 @@ impl Partition {
         changed.unwrap_or_default();
     }
 
-    /// Fails with NOT_LEADER_OR_FOLLOWER if the broker's session has expired. A node that may have
-    /// been deposed without knowing it does not answer as leader.
-    pub fn check_live(&self) -> Result<(), ErrorCode> {
-        if self.node.host.is_live() { Ok(()) } else { Err(ErrorCode::NotLeaderOrFollower) }
-    }
-
-    /// True if clients get answers from this node now.
-    pub fn may_answer(&self) -> bool {
-        self.node.host.may_answer()
+    fn allows_unclean_election(&self) -> bool {
+        self.allows_unclean_election.load(Ordering::Acquire)
     }
 
     /// Runs `run` on the leader's state. If that raises the high watermark, the log takes it and

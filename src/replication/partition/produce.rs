@@ -335,6 +335,12 @@ impl Partition {
         partition.advance_high_watermark();
     }
 
+    /// True if the acknowledgement also needs the word of other replicas (rule `outage`). With acks=all the fetches of the
+    /// ISR are that word, unless a replica outside it may be elected.
+    pub fn needs_confirmation(&self, produced: &Produced) -> bool {
+        (produced.acks != -1 || self.allows_unclean_election()) && !self.may_answer()
+    }
+
     /// The result of an append; `None` while it may not be acknowledged yet.
     pub fn committed(&self, produced: &Produced) -> Option<Result<(), ErrorCode>> {
         if let Err(error) = self.check_live() {

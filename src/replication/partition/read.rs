@@ -12,6 +12,7 @@ use super::records::{Batches, ReadLimits, Records};
 use super::{Partition, Role, Standing};
 use crate::epochs::{EPOCH_GIVEN_TWICE, EpochEnd, FetchPosition, check_leader_epoch, divergence};
 use crate::leader::{FollowerFetch, FollowerProgress, LeaderState};
+use crate::options::Session;
 use crate::throttle::Side;
 use crate::waiters::Interest;
 use ottla_log::{
@@ -267,7 +268,11 @@ impl Partition {
         reader: &Reader,
         limits: ReadLimits,
     ) -> Result<Option<FetchedPartition>, ErrorCode> {
-        self.check_live()?;
+        // Followers go on without a controller, or that time would count as their lag (rule `outage`).
+        let is_follower = matches!(reader, Reader::Follower { .. });
+        if !is_follower || self.node.host.session() == Session::Ended {
+            self.check_live()?;
+        }
         if wanted.topic_id != TopicId::ZERO && wanted.topic_id != self.topic_id {
             return Err(ErrorCode::InconsistentTopicId);
         }
@@ -294,7 +299,7 @@ impl Partition {
             *self.last_repair_read.lock() = Some(self.node.clock.monotonic());
         }
         let offsets = wanted.fetch_offset..bounds.limit;
-        let copies_log = matches!(reader, Reader::Follower { .. }) || reader.is_repair();
+        let copies_log = is_follower || reader.is_repair();
         let removed_before = copies_log.then(|| self.log().removed_tombstones());
         let records = match Records::read(&self.log(), mode, offsets, reader.batches(), limits) {
             Ok(records) => records,
@@ -455,6 +460,9 @@ impl Partition {
                 let progressed = self.with_leader(|leader, around| {
                     check_leader_epoch(wanted.current_leader_epoch, leader.leader_epoch())?;
                     let known_start = leader.followers().get(node).map(FollowerProgress::log_start);
+                    if !leader.isr().maximal_contains(*node) {
+                        leader.set_frozen(!self.node.host.is_live());
+                    }
                     let proposal = if progress {
                         leader.follower_fetched(fetch, around)?.proposal
                     } else {
@@ -494,7 +502,8 @@ impl Partition {
         }
         let brokers = self.node.brokers.load();
         let is_near = |node: &NodeId| brokers.racks.get(node).is_some_and(|its| its == rack);
-        if is_near(&self.node.node) {
+        // Without a controller only leaders serve.
+        if is_near(&self.node.node) || !self.node.host.is_live() {
             return None;
         }
         let nearest = |leader: &mut LeaderState| {

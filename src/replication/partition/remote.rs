@@ -123,6 +123,7 @@ impl Partition {
     ) -> Result<(), ErrorCode> {
         // The role must not change until the log start has moved.
         let _changing = self.changing.lock().await;
+        self.check_session()?;
         self.check_leads(leader_epoch)?;
         self.advance_start_as_leader(log_start).await
     }

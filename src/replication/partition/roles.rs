@@ -217,7 +217,10 @@ impl Partition {
 
     /// Proposes to drop lagging members from the ISR.
     pub(crate) fn shrink_isr(self: &Arc<Self>) {
-        let proposal = self.with_leader(|leader, around| leader.shrink(around));
+        let proposal = self.with_leader(|leader, around| {
+            leader.set_frozen(!self.node.host.is_live());
+            leader.shrink(around)
+        });
         self.propose(proposal.ok().flatten());
     }
 

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,6 +14,7 @@ use uuid::Uuid;
 
 use super::held_offload::HeldOffload;
 use super::service::{Fetches, ReplicaService};
+use crate::Session;
 use crate::leader::IsrConfirmed;
 use crate::{
     AlterIsr, IsrChange, Partition, PlacedReplica, ReplicaHost, ReplicaOptions, Replicas,
@@ -158,7 +159,7 @@ impl Controller {
         self.publish();
     }
 
-    fn record(&self, record: MetadataRecord) {
+    pub(super) fn record(&self, record: MetadataRecord) {
         let mut image = self.image.lock();
         let offset = image.offset().plus(1);
         let occasion = Occasion {
@@ -194,7 +195,7 @@ fn configured_min_isr(topic: &Topic) -> Option<usize> {
 /// The surroundings of a node.
 pub(super) struct NodeWorld {
     settings: TopicConfig,
-    live: AtomicBool,
+    pub(super) session: Mutex<Session>,
     /// In bytes a second.
     replication_rate: AtomicU64,
     moving_rate: AtomicU64,
@@ -221,7 +222,19 @@ impl ReplicaHost for NodeWorld {
     }
 
     fn is_live(&self) -> bool {
-        self.live.load(Ordering::SeqCst)
+        self.session() == Session::Live
+    }
+
+    fn session(&self) -> Session {
+        *self.session.lock()
+    }
+
+    fn confirm_leader_epoch(
+        &self,
+        _: ottla_types::TopicIdPartition,
+        _: LeaderEpoch,
+    ) -> BoxFuture<'static, bool> {
+        Box::pin(std::future::ready(self.is_live()))
     }
 
     fn began_without_metadata(&self) -> bool {
@@ -364,7 +377,7 @@ impl Cluster {
         let ids = directories.iter().map(|directory| directory.directory_id()).collect();
         let world = Arc::new(NodeWorld {
             settings: self.settings.clone(),
-            live: AtomicBool::new(true),
+            session: Mutex::new(Session::Live),
             began_without_metadata: self.gives_metadata_up,
             replication_rate: AtomicU64::new(1),
             moving_rate: AtomicU64::new(u64::MAX),
@@ -482,7 +495,7 @@ impl Cluster {
 
     /// Sets whether a node believes that it may answer as a leader.
     pub(super) fn set_live(&self, node: i32, live: bool) {
-        self.node(node).world.live.store(live, Ordering::SeqCst);
+        *self.node(node).world.session.lock() = if live { Session::Live } else { Session::Ended };
     }
 
     pub(super) fn controller_refuses(&self, error: Option<ErrorCode>) {

@@ -7,6 +7,7 @@
 //! - `cuts`: networks that are cut or slow
 //! - `deleting`: DeleteRecords, retention, followers' log starts
 //! - `leading`: changes of leader, divergence, deposed leaders
+//! - `outages`: leaders without a controller
 //! - `reading`: long polls, offsets, follower reads
 //! - `slow_disk`: no commit waits for the disk work of others; `held_offload` holds that work up
 //! - `without_room`: full disks
@@ -28,6 +29,7 @@ mod hosting;
 mod leading;
 mod mending;
 mod mirroring;
+mod outages;
 mod reading;
 mod replicating;
 mod service;

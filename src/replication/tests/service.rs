@@ -57,6 +57,10 @@ impl Service for ReplicaService {
                     let request = ListOffsetsRequest::decode(&mut reader, version).unwrap();
                     Handled::Now(encoded(&header, &list_offsets(&replicas, &request)))
                 }
+                Some(ApiKey::ConfirmLeadership) => {
+                    let request = Message::decode(&mut reader, version).unwrap();
+                    Handled::Now(encoded(&header, &replicas.confirm_leadership(&request)))
+                }
                 other => panic!("nobody asks for {other:?}"),
             }
         })

@@ -8,6 +8,7 @@ use ottla_types::Random;
 use super::weights::Family;
 use crate::workload::Surroundings;
 use crate::world::machine::Machine;
+use crate::world::network::DnsFault;
 use crate::world::stall::{Load, Stall, Which};
 
 /// The ports of brokers and controllers, as in `world::node`.
@@ -42,6 +43,8 @@ pub enum Kind {
     Cut(Vec<(String, String)>, Option<u16>),
     /// The machine connects to others, but nobody can connect to it, or to that service of it.
     Walled(i32, Option<u16>),
+    /// The machine's name server fails.
+    Dns(i32, DnsFault),
     /// Data on some connections is held back while others go on.
     Stalled(Stall),
     /// Every connection between the two ends, and the data under way on it.
@@ -91,6 +94,20 @@ impl Kind {
             Family::CutControllers => {
                 Kind::Cut(cut(random, machine, machines, around), Some(CONTROLLER))
             }
+            Family::NoQuorum => Kind::no_quorum(around.nodes),
+            Family::Dns => {
+                let (slow, node) = (
+                    Duration::from_millis([150, 2_500][below(2)]),
+                    &machines[below(machines.len() as u64)].name,
+                );
+                let faults = [
+                    DnsFault::Slow(slow),
+                    DnsFault::Down,
+                    DnsFault::Unknown(node.clone()),
+                    DnsFault::Stale(node.clone()),
+                ];
+                Kind::Dns(id, faults[below(4)].clone())
+            }
             Family::Reset => Kind::Reset(machine.name.clone(), other()),
             Family::Delay => Kind::Delayed(machine.name.clone(), other()),
             Family::Distance => Kind::Far(machine.name.clone(), other(), [20, 60, 150][below(3)]),
@@ -113,6 +130,18 @@ impl Kind {
             }
             Family::Drift => Kind::Drift(id, [-20_000, -500, 500, 20_000][below(4)]),
         }
+    }
+
+    /// No node reaches the controller of another, while the brokers reach each other.
+    pub fn no_quorum(nodes: i32) -> Kind {
+        Kind::cut_where(nodes, Some(CONTROLLER), |from, to| from != to)
+    }
+
+    /// Cuts the links between those nodes that `is_cut` names.
+    pub fn cut_where(nodes: i32, service: Option<u16>, is_cut: impl Fn(i32, i32) -> bool) -> Kind {
+        let links = (1..=nodes).flat_map(|from| (1..=nodes).map(move |to| (from, to)));
+        let cut = links.filter(|(from, to)| is_cut(*from, *to));
+        Kind::Cut(cut.map(|(from, to)| (format!("n{from}"), format!("n{to}"))).collect(), service)
     }
 
     /// Draws a fault that kills no process, and ends before a session does.
@@ -147,7 +176,7 @@ impl Kind {
             Kind::Cut(..) | Kind::Walled(..) | Kind::Paused(_) | Kind::Far(..) => 5_000,
             Kind::Delayed(..) => 600,
             Kind::Reset(..) | Kind::FailedSync(..) | Kind::Rotten(..) => 1,
-            Kind::WallClock(..) | Kind::Drift(..) => 6_000,
+            Kind::WallClock(..) | Kind::Drift(..) | Kind::Dns(..) => 6_000,
         }
     }
 

@@ -3,6 +3,7 @@
 //! - [`kind`]: the kinds of faults, and their durations
 //! - [`weights`]: how often each comes
 //! - [`losses`]: the machines that may lose data at the moment, so that no promise is broken
+//! - [`quorum_outages`]: long times without a controller, for all brokers or some
 //! - [`scenario`]: in some runs faults come in an order that does harm, not at random
 //!
 //! A fault begins, lasts and ends; several may last at a time.
@@ -12,6 +13,7 @@
 
 mod kind;
 mod losses;
+mod quorum_outages;
 mod scenario;
 mod weights;
 
@@ -81,6 +83,8 @@ pub struct Faults {
     fills: Option<i32>,
     /// True if nobody will be able to connect to the active controller while nothing else fails.
     walls: bool,
+    /// Faults that come at fixed times, beside any others.
+    planned: Vec<quorum_outages::Planned>,
     /// The usual delay of blocking work.
     disk: Duration,
     random: Arc<dyn Random>,
@@ -114,7 +118,8 @@ impl Faults {
         let random: Arc<dyn Random> = Arc::new(SeededRandom::new(mix(options.seed ^ 0xfa17)));
         let late = options.joins_late().map(|late| ((JOINS, 0), Kind::Killed(late)));
         Faults {
-            enabled: options.faults,
+            enabled: options.faults && options.quorum_outage.is_none_or(|it| it.has_other_faults),
+            planned: quorum_outages::plan(options),
             steady: options.steady,
             deposes: options.queue.is_some_and(|queue| queue.deposes),
             strands: options.plan.is_unclean(),
@@ -173,6 +178,12 @@ impl Faults {
             let kind = Kind::Walled(active.id, None);
             around.trace.note("fault", format_args!("{kind:?}"));
             self.begin(kind, WALLED[1], sim, machines, around);
+        }
+        while let Some((during, kind)) = self.planned.pop_if(|(during, _)| during.start <= now) {
+            if self.may_begin(&kind, machines) {
+                around.trace.note("fault", format_args!("{kind:?} until {:?}", during.end));
+                self.begin(kind, during.end.saturating_sub(now), sim, machines, around);
+            }
         }
         if !self.enabled || now < self.next {
             return;
@@ -477,6 +488,9 @@ impl Faults {
             Kind::Walled(id, service) => {
                 on(id).into_iter().for_each(|it| around.links.wall(&it.name, *service, true));
             }
+            Kind::Dns(id, fault) => {
+                around.links.set_dns_fault(&format!("n{id}"), Some(fault.clone()))
+            }
             Kind::Stalled(stall) => around.links.stall(stall.clone()),
             Kind::Reset(a, b) => around.links.reset(a, b),
             Kind::Delayed(a, b) => sim.hold(a.as_str(), b.as_str()),
@@ -549,6 +563,7 @@ impl Faults {
                 around.trace.note("fault", format_args!("over: {kind:?}"));
                 around.links.go_on(stall);
             }
+            Kind::Dns(id, _) => around.links.set_dns_fault(&format!("n{id}"), None),
             Kind::Delayed(a, b) => sim.release(a.as_str(), b.as_str()),
             Kind::Far(a, b, _) => {
                 sim.set_link_max_message_latency(a.as_str(), b.as_str(), LATENCY);

@@ -12,6 +12,8 @@ pub enum Family {
     Pause,
     Cut,
     CutControllers,
+    NoQuorum,
+    Dns,
     Reset,
     Delay,
     Distance,
@@ -28,7 +30,7 @@ pub enum Family {
     Drift,
 }
 
-const USUAL: [(Family, u64); 22] = [
+const USUAL: [(Family, u64); 24] = [
     (Family::Kill, 8),
     (Family::KillWithin, 8),
     (Family::Power, 4),
@@ -37,6 +39,8 @@ const USUAL: [(Family, u64); 22] = [
     (Family::Pause, 8),
     (Family::Cut, 12),
     (Family::CutControllers, 8),
+    (Family::NoQuorum, 2),
+    (Family::Dns, 4),
     (Family::Reset, 4),
     (Family::Delay, 8),
     (Family::Distance, 8),
@@ -65,6 +69,16 @@ impl Weights {
     /// Only faults that no process ends with. A restart would mend much.
     pub fn of_silence() -> Weights {
         Weights(vec![(Family::Cut, 1), (Family::CutControllers, 1), (Family::Pause, 1)])
+    }
+
+    /// For a topic with `min.insync.replicas=1`, which promises nothing if a machine loses data.
+    pub fn without_losses() -> Weights {
+        use Family::{
+            Cut, CutControllers, Delay, Distance, Dns, Drift, Kill, Pause, Reset, Stall, Wall,
+        };
+        let families =
+            [Kill, Pause, Cut, CutControllers, Dns, Reset, Delay, Distance, Stall, Wall, Drift];
+        Weights(families.map(|family| (family, 1)).to_vec())
     }
 
     /// Faults that take old records from a replica, among others that let the ISR be whole at times.

@@ -25,6 +25,9 @@ const OVERLAP: Duration = Duration::from_millis(150);
 /// which may just have been cut off, and answers until its session is over.
 const LONGEST_SESSION: Duration = Duration::from_secs(10);
 
+/// The time for which the replicas' confirmations count, on a slow clock.
+const CONFIRMED: Duration = Duration::from_millis(2_100);
+
 /// The longest time until all replicas have a record, where nothing fails.
 const PROMPT: Duration = Duration::from_millis(250);
 
@@ -60,6 +63,8 @@ pub struct History {
     two_answer_since: Option<(Duration, bool)>,
     /// The time when the leader of each epoch was first seen to answer behind a successor.
     deposed_at: BTreeMap<LeaderEpoch, Duration>,
+    /// The time when each leader epoch was first seen.
+    began_at: BTreeMap<LeaderEpoch, Duration>,
     /// The time since which some replica lacks records below that offset.
     waiting: Option<(Duration, Offset)>,
     /// The time since which a leader's records below that offset are not committed, and its leader epoch.
@@ -152,6 +157,7 @@ impl History {
             replicas: BTreeMap::new(),
             two_answer_since: None,
             deposed_at: BTreeMap::new(),
+            began_at: BTreeMap::new(),
             waiting: None,
             stuck: None,
             writers: Writers::default(),
@@ -189,7 +195,8 @@ impl History {
     ) -> Result<Option<String>, String> {
         let log = partition.log();
         let (ends, led_epoch) = (Ends::of(&log), partition.leadership_epoch());
-        if led_epoch.is_some() {
+        if let Some(led_epoch) = led_epoch {
+            self.look_at_successor(led_epoch, partition, moment)?;
             self.look_at_leader(node, partition, ends, moment)?;
         }
         if let Some(mirrors) = moment.newest.map(|image| &image.mirrors) {
@@ -293,6 +300,24 @@ impl History {
         }
         *before = high_watermark;
         Ok(None)
+    }
+
+    /// A leader without a session refuses all requests a session after a later one has begun (rule `outage`).
+    fn look_at_successor(
+        &mut self,
+        epoch: LeaderEpoch,
+        partition: &Partition,
+        moment: &Moment<'_>,
+    ) -> Result<(), String> {
+        self.began_at.entry(epoch).or_insert(moment.now);
+        let Some((_, began)) = self.began_at.range(epoch..).nth(1) else { return Ok(()) };
+        let has_session = moment.server.replicas().is_some_and(|it| it.is_live());
+        if moment.now > *began + CONFIRMED && !has_session && partition.check_live().is_ok() {
+            return Err(format!(
+                "is served in {epoch} without a session, and another leads since {began:?}"
+            ));
+        }
+        Ok(())
     }
 
     /// Only one leader may answer, and the log end that it tells must not be below the committed

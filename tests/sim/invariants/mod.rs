@@ -31,7 +31,6 @@ use ottla_metadata::Image;
 use ottla_types::{BrokerEpoch, NodeId, PartitionId, TopicId};
 
 use crate::options::Options;
-use crate::workload::TOPIC;
 use crate::world::machine::Machine;
 use fencings::Fencings;
 use full_disk::FullDisk;
@@ -56,8 +55,8 @@ pub struct Invariants {
     prompt: bool,
     /// True if nothing happens except that one disk is full: the others have to go on soon.
     fills: bool,
-    /// True if the clients' topic asks for unclean elections. It has no one history then: `tiering` checks it.
-    is_unclean: bool,
+    /// The topic that asks for unclean elections. It has no one history: `tiering` or `quorum_outage` checks it.
+    unclean_topic: Option<&'static str>,
     full_disk: FullDisk,
     /// Only in runs where no process dies or is cut off for long.
     fencings: Option<Fencings>,
@@ -85,7 +84,7 @@ impl Invariants {
                 && options.round_trips == 0,
             // A leader that loses its vote is replaced first, which takes longer.
             fills: options.fills && !options.plan.votes,
-            is_unclean: options.plan.is_unclean(),
+            unclean_topic: options.unclean_topic(),
             full_disk: FullDisk::default(),
             fencings: (options.steady || options.slow_disks).then(Fencings::default),
             successor: options.walled.then(Successor::default),
@@ -191,7 +190,7 @@ impl Invariants {
             processes.look(machine, server, newest)?;
         }
         let is_paused = machine.pause.is_on();
-        let unclean_topic = self.is_unclean.then_some(TOPIC);
+        let unclean_topic = self.unclean_topic;
         self.metadata.look(machine.id, &server.controller().metadata().image(), unclean_topic)?;
         for partition in server.replicas().map(|all| all.online()).unwrap_or_default() {
             let key = (partition.topic_id(), partition.topic_partition().partition);

@@ -42,6 +42,20 @@ pub enum Power {
     Off,
 }
 
+/// An address at which no machine is any more.
+const OLD_ADDRESS: &str = "gone";
+
+/// What is wrong with a machine's name server.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DnsFault {
+    Slow(Duration),
+    Down,
+    /// It denies that there is such a machine.
+    Unknown(String),
+    /// It gives an old address for that machine.
+    Stale(String),
+}
+
 /// All links between the machines.
 #[derive(Debug, Default)]
 pub struct Links {
@@ -54,6 +68,7 @@ struct State {
     cut: Vec<(String, String, Option<u16>)>,
     /// Machines that connect to others, but to which nobody can connect; or only one of their services.
     walled: BTreeSet<(String, Option<u16>)>,
+    dns_faults: BTreeMap<String, DnsFault>,
     /// Each with the number of the latest connection that it may concern.
     stalls: Vec<(Stall, u64)>,
     /// The number of connections' ends so far.
@@ -110,6 +125,12 @@ impl Links {
     /// True if nobody can connect to the machine, or to one of its services.
     pub fn is_walled(&self, machine: &str) -> bool {
         self.state.lock().walled.iter().any(|(walled, _)| walled == machine)
+    }
+
+    pub fn set_dns_fault(&self, machine: &str, fault: Option<DnsFault>) {
+        let mut state = self.state.lock();
+        state.dns_faults.remove(machine);
+        state.dns_faults.extend(fault.map(|it| (machine.to_owned(), it)));
     }
 
     /// Stops some of the present connections.
@@ -264,7 +285,8 @@ impl SimNetwork {
     fn way_to(&self, address: &HostPort) -> (Power, bool) {
         let state = self.links.state.lock();
         let (here, there, port) = (&self.here, &address.host, address.port);
-        let is_cut = state.is_cut(here, there, port)
+        let is_cut = there == OLD_ADDRESS
+            || state.is_cut(here, there, port)
             || state.is_cut(there, here, port)
             || state.keeps_out(here, there, port);
         (state.power(there), is_cut)
@@ -317,6 +339,24 @@ impl Network for SimNetwork {
             }
             let stream = TcpStream::connect((address.host.clone(), address.port)).await?;
             Ok(self.plug(stream, &address.host, (address.port, true)))
+        })
+    }
+
+    fn resolve<'a>(&'a self, host: &'a str) -> BoxFuture<'a, io::Result<Vec<String>>> {
+        let fault = self.links.state.lock().dns_faults.get(&self.here).cloned();
+        Box::pin(async move {
+            match fault {
+                Some(DnsFault::Slow(delay)) => tokio::time::sleep(delay).await,
+                Some(DnsFault::Down) => return Err(io::ErrorKind::TimedOut.into()),
+                Some(DnsFault::Unknown(name)) if name == host => {
+                    return Err(io::ErrorKind::NotFound.into());
+                }
+                Some(DnsFault::Stale(name)) if name == host => {
+                    return Ok(vec![OLD_ADDRESS.to_owned()]);
+                }
+                Some(_) | None => {}
+            }
+            Ok(vec![host.to_owned()])
         })
     }
 

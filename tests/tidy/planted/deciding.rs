@@ -289,8 +289,8 @@ pub const BUGS: &[Bug] = &[
             ),
             (
                 "src/controller/peer/presence.rs",
-                "            if holder.connections > 0 && heard.since(holder.heard) < SILENCE {",
-                "            if holder.connections > 0 && heard.since(holder.heard) < SILENCE && !PLANTED {",
+                "            if holder.is_present(heard) {",
+                "            if holder.is_present(heard) && !PLANTED {",
             ),
         ],
     },

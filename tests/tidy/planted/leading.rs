@@ -217,9 +217,9 @@ pub const BUGS: &[Bug] = &[
         name: "serves-after-its-session",
         breaks: "a broker answers as leader although its session with the controller has run out",
         edits: &[(
-            "src/replication/partition/mod.rs",
-            "        if self.node.host.is_live() {",
-            "        if PLANTED || self.node.host.is_live() {",
+            "src/replication/partition/confirm.rs",
+            "        if is_live {",
+            "        if PLANTED || is_live {",
         ),
 ("src/broker/start/this_broker.rs", "        self.is_live() && self.lifecycle.may_answer", "        PLANTED || self.is_live() && self.lifecycle.may_answer")],
     },

@@ -1,7 +1,7 @@
 //! Bugs that the simulation has to find. Each is a small change to the product's source that breaks
 //! one of its rules. The source itself does not mention them.
 //!
-//! - [`following`], [`leading`]: replication
+//! - [`following`], [`leading`]: replication; [`outages`]: without a controller
 //! - [`logs`]: logs, and their state on the disk; [`compacting`]: compacted ones
 //! - [`deciding`]: the controller and its quorum
 //! - [`serving`]: answers to clients; producers, groups and topics
@@ -22,6 +22,7 @@ mod following;
 mod leading;
 mod logs;
 mod mirroring;
+mod outages;
 mod plant;
 mod queues;
 mod reassigning;
@@ -91,6 +92,8 @@ impl Bug {
             "unclean_recovery_waits"
         } else if self.name == "never-joins-again" {
             "voters_change_while_some_are_silent"
+        } else if is_among(outages::BUGS) {
+            "brokers_serve_without"
         } else if is_among(takeover::BUGS) {
             "round_trips_to_kafka"
         } else if is_among(mirroring::BUGS) {
@@ -113,6 +116,7 @@ fn all() -> impl Iterator<Item = &'static Bug> {
     let rooms = [
         following::BUGS,
         leading::BUGS,
+        outages::BUGS,
         logs::BUGS,
         compacting::BUGS,
         deciding::BUGS,
