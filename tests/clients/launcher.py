@@ -136,13 +136,17 @@ class Node(Server):
 
     def __init__(self, folder: Path, number: int, ports: Sequence[int] = (), host: str = "127.0.0.1") -> None:
         super().__init__(folder)
-        self.id = number
+        self.id, self.host = number, host
         self.port, self.controller_port, self.http_port = ports or free_ports(3)
         self.address, self.controller = f"{host}:{self.port}", f"{host}:{self.controller_port}"
         self.url = f"http://127.0.0.1:{self.http_port}"
         self.config, self.data = folder / "server.properties", folder / "data"
         self.settings: dict[str, object] = {}
         self.kafka: Sequence[str] = ()
+        # A command that runs the node, such as nsenter.
+        self.wrapper: Sequence[str] = ()
+        # Another release than the one in OTTLA.
+        self.binary: Path | None = None
 
     def configure(self, changed: Settings) -> None:
         """The changes count from the node's next start."""
@@ -153,17 +157,21 @@ class Node(Server):
         self.kafka = [*java, "-cp", class_path]
 
     def start(self) -> None:
-        self.run([*self.kafka, "kafka.Kafka", self.config] if self.kafka else [binary(), "broker", "--config", self.config])
+        command = [*self.kafka, "kafka.Kafka"] if self.kafka else [self.binary or binary(), "broker", "--config"]
+        self.run([*self.wrapper, *command, self.config])
 
-    def serves(self) -> bool:
-        if self.kafka:
-            return bool(KAFKA_IS_READY.search(self.output()))
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=30)) as connection:
+    def readiness(self) -> str:
+        """What /readyz says. Empty unless the node is ready."""
+        with contextlib.closing(http.client.HTTPConnection(self.url.removeprefix("http://"), timeout=30)) as connection:
             try:
                 connection.request("GET", "/readyz")
-                return connection.getresponse().status == 200
+                response = connection.getresponse()
+                return response.read().decode() if response.status == 200 else ""
             except (OSError, http.client.HTTPException):
-                return False
+                return ""
+
+    def serves(self) -> bool:
+        return bool(KAFKA_IS_READY.search(self.output()) if self.kafka else self.readiness())
 
     def is_ready(self) -> bool:
         self.expect_running()
@@ -180,16 +188,41 @@ def cluster(
     for node in nodes:
         node.configure({
             "process.roles": "broker,controller" if node in quorum else "broker",
-            "node.id": node.id,
-            "controller.quorum.voters": ",".join(f"{voter.id}@{voter.controller}" for voter in quorum),
-            "controller.listener.names": "CONTROLLER",
             "listeners": f"PLAINTEXT://{node.address}" + (f",CONTROLLER://{node.controller}" if node in quorum else ""),
-            "log.dirs": node.data,
-            "ottla.http.listeners": node.url,
-            "group.initial.rebalance.delay.ms": 0,
+            **_member_settings(node, quorum),
             **(settings or {}),
         })
     return nodes
+
+
+def separate_cluster(folder: Path, hosts: Sequence[str], settings: Settings | None = None) -> tuple[list[Node], list[Node]]:
+    """Configures three controllers, and brokers on the other hosts. Brokers use the listener INTERNAL, on their quorum port."""
+    nodes = [Node(folder / f"node-{number}", number, host=host) for number, host in enumerate(hosts, 1)]
+    controllers, brokers = nodes[:3], nodes[3:]
+    for node in nodes:
+        node.url = f"http://{node.host}:{node.http_port}"
+        node.configure(_member_settings(node, controllers) | dict(settings or {}))
+    for node in controllers:
+        node.configure({"process.roles": "controller", "listeners": f"CONTROLLER://{node.controller}"})
+    for node in brokers:
+        node.configure({
+            "process.roles": "broker",
+            "listeners": f"PLAINTEXT://{node.address},INTERNAL://{node.controller}",
+            "inter.broker.listener.name": "INTERNAL",
+            "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT",
+        })
+    return controllers, brokers
+
+
+def _member_settings(node: Node, quorum: Sequence[Node]) -> dict[str, object]:
+    return {
+        "node.id": node.id,
+        "controller.quorum.voters": ",".join(f"{voter.id}@{voter.controller}" for voter in quorum),
+        "controller.listener.names": "CONTROLLER",
+        "log.dirs": node.data,
+        "ottla.http.listeners": node.url,
+        "group.initial.rebalance.delay.ms": 0,
+    }
 
 
 def addresses(nodes: Sequence[Node]) -> str:

@@ -101,11 +101,23 @@ def plain_users(own: str, users: dict) -> str:
     return f'{PLAIN_MODULE} required username="{own}" password="{users[own]}" {known};'
 
 
-def stores(authority: Authority, index: int) -> dict:
+def stores(authority: Authority, index: int, host: str = "localhost") -> dict:
     """The certificate of a node, and the authority that it trusts."""
     return {
         "ssl.keystore.type": "PEM",
-        "ssl.keystore.location": authority.issue(f"node-{index + 1}", f"CN=node-{index + 1}", ["localhost"]),
+        "ssl.keystore.location": authority.issue(f"node-{index + 1}", f"CN=node-{index + 1}", [host]),
         "ssl.truststore.type": "PEM",
         "ssl.truststore.location": authority.path,
     }
+
+
+def secure_listeners(node, authority: Authority, protocols: dict[str, str]) -> None:
+    """Gives a node of `separate_cluster` what these listeners need, and nothing for others. Each has its own password."""
+    names = ",".join(f"{name}:{protocol}" for name, protocol in protocols.items())
+    node.configure({"listener.security.protocol.map": f"{names},PLAINTEXT:PLAINTEXT"})
+    for name, protocol in protocols.items():
+        own = stores(authority, node.id - 1, node.host) if "SSL" in protocol else {}
+        if "SASL" in protocol:
+            own |= {"sasl.enabled.mechanisms": "PLAIN", "plain.sasl.jaas.config": plain_users("node", {"node": f"{name}-secret"})}
+            node.configure({f"sasl.mechanism.{'controller' if name == 'CONTROLLER' else 'inter.broker'}.protocol": "PLAIN"})
+        node.configure({f"listener.name.{name.lower()}.{key}": value for key, value in own.items()})
