@@ -136,7 +136,9 @@ pub(super) fn leave_isr(
         min_isr: min_isr(situation, topic, partition),
         search: search(situation, topic, partition),
         may_lead: &|other| {
-            other != node && election::is_active_replica(situation.image, partition, other)
+            other != node
+                && !is_still_copying(partition, other)
+                && election::is_active_replica(situation.image, partition, other)
         },
     };
     election::change(partition, &change)
@@ -166,7 +168,7 @@ pub(super) fn elect_leaderless(
             unclean: &[],
             min_isr: min_isr(situation, topic, partition),
             search: search(situation, topic, partition),
-            may_lead: &|node| may_lead(partition, node),
+            may_lead: &|node| !is_still_copying(partition, node) && may_lead(partition, node),
         };
         let Some(outcome) = election::change(partition, &change) else { continue };
         let Some(leader) = outcome.partition.leader else { continue };
@@ -183,6 +185,12 @@ pub(super) fn min_isr(situation: &Situation<'_>, topic: &Topic, partition: &Part
     }
     let configured = Settings::of(situation, topic).min_insync_replicas();
     election::effective_min_isr(configured, partition.factor())
+}
+
+/// True for a replica that a reassignment adds, until it is in sync. It may be empty, and unknown to a leader that is
+/// cut off. So no unclean election picks it blindly (rule `outage`).
+pub(super) fn is_still_copying(partition: &Partition, node: NodeId) -> bool {
+    partition.adding.contains(&node) && partition.last_in_sync().all(|it| it != node)
 }
 
 fn search(situation: &Situation<'_>, topic: &Topic, partition: &Partition) -> Search {

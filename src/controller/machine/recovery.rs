@@ -3,7 +3,7 @@
 
 use crate::machine::candidates::{are_enough, candidates, longest, reported_end, reporters};
 use crate::machine::directories::{DirectoryLoads, lacks_directory, usable};
-use crate::machine::draft::Draft;
+use crate::machine::draft::{Draft, is_still_copying};
 use crate::machine::fencing::current;
 use crate::machine::partial_log::PartialLog;
 use crate::machine::settings::Settings;
@@ -108,7 +108,7 @@ fn recover(
         return;
     }
     let image = situation.image;
-    let Some(candidates) = candidates(image, partition, ends) else { return };
+    let Some(mut candidates) = candidates(image, partition, ends) else { return };
     // Partial logs that end alike are not in sync with each other.
     let is_first = image.awaits_first_leader(topic.id, index);
     let elected = if is_first && !candidates.iter().any(|it| it.is_partial()) {
@@ -117,7 +117,14 @@ fn recover(
         let is_due = are_enough(image, partition, &candidates);
         // Where such an election finds an active replica, it is held without reports.
         let is_allowed = Settings::of(situation, topic).unclean_leader_election()
-            && !candidates.iter().any(|it| election::is_active_replica(image, partition, it.node));
+            && !candidates.iter().any(|it| {
+                !is_still_copying(partition, it.node)
+                    && election::is_active_replica(image, partition, it.node)
+            });
+        // A log with an epoch has been fetched from a leader, which therefore knows the replica.
+        candidates.retain(|it| {
+            is_due || !is_still_copying(partition, it.node) || it.end.0 != LeaderEpoch::NONE
+        });
         let cause = if is_due { Cause::UncleanRecovery } else { Cause::UncleanElection };
         let leader = longest(&candidates).filter(|_| is_due || is_allowed);
         leader.map(|leader| (election::recover(partition, leader), cause(leader)))

@@ -40,6 +40,15 @@ pub(super) const BUGS: &[Bug] = &[
         )],
     },
     Bug {
+        name: "unknown-replica-is-elected",
+        breaks: "an unclean election picks a replica that was added behind a cut (rule `outage`)",
+        edits: &[(
+            "src/controller/machine/draft.rs",
+            "partition.adding.contains(&node) &&",
+            "!PLANTED && partition.adding.contains(&node) &&",
+        )],
+    },
+    Bug {
         name: "acks-one-is-not-confirmed",
         breaks: "acks=1 is answered without the word of the replicas (rule `outage`)",
         edits: &[(

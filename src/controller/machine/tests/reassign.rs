@@ -100,6 +100,18 @@ fn rule_reassignment_never_drops_the_only_replica_with_all_records() {
 }
 
 #[test]
+fn rule_outage_only_an_administrator_elects_a_replica_that_is_still_copying() {
+    let mut world = World::of(2);
+    world.create(&[1], &[("unclean.leader.election.enable", "true")]);
+    reassign(&mut world, Some(&[2])).unwrap();
+    world.fence(1);
+    world.pass(Duration::from_secs(1));
+    assert_eq!(world.partition().leader, None);
+    world.run(Command::ElectLeaders { election: ElectionType::Unclean, partitions: None });
+    assert_eq!(world.partition().leader, Some(NodeId(2)));
+}
+
+#[test]
 fn rule_reassignment_leaves_no_fewer_copies_than_the_minimum() {
     let mut world = World::of(3);
     world.create(&[3, 1], &[("min.insync.replicas", "2")]);
