@@ -125,7 +125,9 @@ impl BrokerProbe {
                 let lost = lost.unwrap_or_else(|| "none answers its heartbeats".to_owned());
                 (
                     HealthState::Ready,
-                    format!("serves without a controller, and could not start again: {lost}"),
+                    format!(
+                        "serves without a controller; do not restart it before one is back: {lost}"
+                    ),
                 )
             }
             other => other,
@@ -209,8 +211,10 @@ impl HealthProbe {
         let image = self.controller.metadata().image();
         let missing = self.broker.as_ref().and_then(|it| it.missing_logs(&image, self.node_id));
         let jump = self.controller.clock_jump().map(|jump| jump.to_string());
-        let warnings =
-            [clock.map(|offset| offset.to_string()), jump, tiering, missing].into_iter().flatten();
+        let stopped = self.broker.as_ref().and_then(|it| it.replicas.reason_to_stop());
+        let warnings = [stopped, clock.map(|offset| offset.to_string()), jump, tiering, missing]
+            .into_iter()
+            .flatten();
         let reason = warnings
             .fold(reason, |reason, warning| format!("{}; {warning}", reason.trim_end_matches('.')));
         Health { node_id: self.node_id, roles, state, reason }

@@ -205,7 +205,7 @@ impl Cluster {
     }
 
     /// Repeats `attempt` until it succeeds, fails for good, or the time for one operation is over.
-    /// Gives up at once if no broker can be reached.
+    /// Gives up at once if no broker can be reached, or one says that there is no quorum.
     pub async fn retry<T, F: Future<Output = Result<T, ClientFailure>>>(
         &self,
         what: &str,
@@ -217,7 +217,7 @@ impl Cluster {
                 Err(failure) if failure.is_retriable() => failure,
                 outcome => return outcome,
             };
-            if matches!(failure, ClientFailure::Unreachable { .. }) {
+            if failure.is_outage() {
                 return Err(failure);
             }
             let after = self.clock.monotonic().since(start);

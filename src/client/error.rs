@@ -5,6 +5,9 @@ use std::time::Duration;
 use ottla_net::client::ClientError;
 use ottla_types::{ErrorCode, NodeId, TopicName};
 
+/// The beginning of a broker's message when it has waited for a quorum in vain.
+pub const NEEDS_CONTROLLER: &str = "This needs a controller";
+
 /// The reason why a request failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ClientFailure {
@@ -82,6 +85,12 @@ impl ClientFailure {
             ClientFailure::Refused { code, .. } => Some(*code),
             _ => None,
         }
+    }
+
+    /// True if the user had better hear of it now than after more attempts.
+    pub(crate) fn is_outage(&self) -> bool {
+        matches!(self, ClientFailure::Unreachable { .. })
+            || matches!(self, ClientFailure::Refused { message: Some(it), .. } if it.starts_with(NEEDS_CONTROLLER))
     }
 
     /// True if another attempt may succeed.

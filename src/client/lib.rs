@@ -68,6 +68,6 @@ pub mod transactions;
 pub mod waiting;
 
 pub use cluster::Cluster;
-pub use error::ClientFailure;
+pub use error::{ClientFailure, NEEDS_CONTROLLER};
 pub use metadata::{Metadata, PartitionMetadata, TopicMetadata};
 pub use options::ClusterOptions;

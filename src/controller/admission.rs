@@ -282,7 +282,11 @@ impl Admission {
             }
             if round % EXPLAIN_EVERY == EXPLAIN_EVERY - 1 {
                 let why = explanations.join("; ");
-                tracing::info!("waiting to become a member of the cluster: {why}");
+                let members = Arc::clone(&self.raft.metrics().borrow().membership_config);
+                match members.membership().get_node(&directory_id) {
+                    Some(_) => tracing::info!("looking for the active controller: {why}"),
+                    None => tracing::info!("waiting to become a member of the cluster: {why}"),
+                }
             }
             tokio::time::sleep(JOIN_PAUSE).await;
         }

@@ -45,6 +45,9 @@ use ottla_types::{
 /// Pause between two attempts to reach the active controller.
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
 
+/// The same once none has been heard for a session. Each attempt costs a connection.
+const OUTAGE_RETRY_PAUSE: Duration = Duration::from_millis(200);
+
 /// Time limit for one attempt. The decision loop answers sooner, unless its node is in trouble.
 const ATTEMPT_PATIENCE: Duration = Duration::from_secs(5);
 
@@ -397,6 +400,10 @@ impl Controller {
             };
             match response {
                 Some(response) if !is_not_controller(&response) => return Ok(response),
+                None if self.old_metadata().is_some() => {
+                    let elected = self.until_led_by_other_than(leader);
+                    let _ = tokio::time::timeout(OUTAGE_RETRY_PAUSE.min(remaining), elected).await;
+                }
                 // A node that starts has no leader for a few milliseconds only.
                 Some(_) | None if leader.is_none() => {
                     let elected = self.until_led_by_other_than(None);

@@ -152,7 +152,10 @@ impl AutoCreate {
                 }
             }
             Ok(Reply::Refused(refusal)) => {
-                tracing::warn!(%refusal, ?topics, "cannot create the topic that a client asked for");
+                // The log tells of a missing quorum already.
+                if refusal.code != ErrorCode::RequestTimedOut {
+                    tracing::warn!(%refusal, ?topics, "cannot create the topic that a client asked for");
+                }
                 self.refused.lock().extend(topics.iter().map(|it| (it.clone(), self.link.now())));
             }
             Ok(other) => {

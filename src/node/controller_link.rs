@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_client::NEEDS_CONTROLLER;
 use ottla_controller::contact::LostContact;
 use ottla_controller::machine::{Command, ControllerRefusal, Reply};
 use ottla_controller::{Controller, QuorumChange, Submitter, await_image};
@@ -79,8 +80,7 @@ impl ControllerLink {
             result = self.controller.submit(command, origin) => result,
         };
         result.or_else(|code| {
-            let message =
-                format!("This needs a controller, and {}", self.lost_quorum().ok_or(code)?);
+            let message = format!("{NEEDS_CONTROLLER}, and {}", self.lost_quorum().ok_or(code)?);
             Ok(Reply::Refused(ControllerRefusal::new(code, message)))
         })
     }

@@ -100,6 +100,36 @@ impl Replicas {
             && !self.context.is_outnumbered()
     }
 
+    /// True if this broker serves nothing, because the cluster has probably gone on without it.
+    pub fn is_cut_off(&self) -> bool {
+        !self.context.host.is_live()
+            && (self.context.confirmations.has_missed() || self.context.is_outnumbered())
+    }
+
+    /// Says what this broker does not serve without a session, and why. It names no topic.
+    pub fn reason_to_stop(&self) -> Option<String> {
+        let (now, confirmations) = (self.context.clock.monotonic(), &self.context.confirmations);
+        if self.context.host.session() != Session::Expired {
+            return None;
+        }
+        if confirmations.has_missed() {
+            return Some(
+                "another broker has newer metadata, without which this one serves nothing"
+                    .to_owned(),
+            );
+        }
+        let mut silent = self.other_unfenced_brokers();
+        silent.retain(|node| confirmations.count(&[*node], |it| now <= it.expires) == Some(0));
+        let silent: Vec<String> = silent.iter().map(|node| format!("broker {node}")).collect();
+        let stopped = self.online().iter().filter(|it| it.is_unconfirmed_leader()).count();
+        (stopped > 0 && !silent.is_empty()).then(|| {
+            format!(
+                "{stopped} of the partitions led here wait for a controller, or for {}",
+                silent.join(" and ")
+            )
+        })
+    }
+
     /// The brokers in service that were there before this process, and have not connected to it yet.
     pub fn brokers_yet_to_connect(&self) -> Vec<NodeId> {
         let image = self.image();

@@ -75,6 +75,10 @@ impl Confirmations {
         Arc::clone(&self.state.lock().peers.entry(node).or_default().hurry)
     }
 
+    pub(super) fn has_missed(&self) -> bool {
+        self.state.lock().missed.is_some()
+    }
+
     /// Counts those of `nodes` whose last confirmation is `such`; none while this broker has missed something.
     pub(super) fn count(
         &self,

@@ -61,13 +61,13 @@ def read_events() -> list[Event]:
     return [Event(int(time_ms) / 1000, client, kind, rest.split()) for time_ms, client, kind, rest in lines]
 
 
-def wait_for_progress() -> None:
+def wait_for_progress(clients) -> None:
     since_s = time.time()
 
     def all_go_on() -> bool:
         for server in loads + controllers + brokers:
             server.expect_running()
-        return {it.client for it in read_events() if it.time_s > since_s and it.kind in ("acknowledged", "read")} == set(needs)
+        return {it.client for it in read_events() if it.time_s > since_s and it.kind in ("acknowledged", "read")} >= set(clients)
 
     until("all clients to go on", all_go_on, lambda: time.sleep(WATCH_S), SLOW_S)
 
@@ -83,6 +83,9 @@ def outage() -> None:
     time.sleep(options.seconds * 2 / 3)
     start(*controllers)
     until(f"brokers {away} to be fenced", lambda: away.isdisjoint(metadata(brokers[:1]).brokers))
+    if len(away) == 1:
+        # Also those whose only connection is to the broker that is cut off.
+        wait_for_progress([client for client in needs if "-rf3-" in client])
     time.sleep(WATCH_S)
     for node in controllers + brokers:
         filter_input(node, [], "")
@@ -148,11 +151,11 @@ with scratch() as work:
     with running(controllers + brokers):
         start_load("java", java)
         start_load("librdkafka", [sys.executable, "-B", Path(__file__).with_name("librdkafka_load.py")])
-        wait_for_progress()
+        wait_for_progress(needs)
         time.sleep(WATCH_S)
         began_s = time.time()
         outage()
-        wait_for_progress()
+        wait_for_progress(needs)
         ended_s = time.time()
         for load in loads:
             load.kill()

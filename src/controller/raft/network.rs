@@ -222,7 +222,14 @@ impl MemberNetwork {
                 tracing::info!(member = %client.target(), "a member of the quorum answers again");
             }
             Err(error) if contacts.failed(self.target) => {
-                tracing::warn!("a member of the quorum does not answer: {error}");
+                match network.options.is_reversed(self.target) {
+                    Some(true) => tracing::warn!(
+                        "a broker is down, or does not reach this controller's listener: {error}"
+                    ),
+                    Some(false) | None => {
+                        tracing::warn!("a member of the quorum does not answer: {error}")
+                    }
+                }
             }
             Ok(_) | Err(_) => {}
         }

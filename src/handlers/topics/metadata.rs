@@ -4,6 +4,8 @@
 //!   fenced, this broker lists itself, unlike Kafka: librdkafka drops every broker that is not
 //!   listed, and after an empty list has none left to ask (seen with 2.12). For it, lost brokers
 //!   stay on the list for a while.
+//! - A broker that is cut off leaves itself out for the clients of its partitions, as if it were fenced. They
+//!   would otherwise ask only this one, and never learn of its successors.
 //! - Controller: the active one if it is a listed broker, else any, as every broker forwards.
 //! - Leaders: while one is probably dead, the response waits for its successors. If there are none
 //!   after half a second, it is LEADER_NOT_AVAILABLE.
@@ -22,6 +24,7 @@ use crate::operations::{CLUSTER_OPERATIONS, NOT_REQUESTED, TOPIC_OPERATIONS};
 use ottla_controller::Controller;
 use ottla_metadata::topic_name::is_unlisted;
 use ottla_metadata::{BrokerRegistration, Image, MetadataSource, Partition, Topic};
+use ottla_net::client::SOFTWARE_NAME;
 use ottla_node::auto_create::{AutoCreate, CREATION_WAIT};
 use ottla_node::background::lost_brokers::LostBrokers;
 use ottla_node::connections::endpoint;
@@ -119,12 +122,24 @@ impl Metadata {
             && requests_topic_led_by(&self.metadata.image(), &call.request, call.version, is_lost)
     }
 
+    /// Tools keep this broker: it may be the only one that they reach.
+    fn sends_elsewhere(&self, image: &Image, call: &Call<MetadataRequest>) -> bool {
+        let Call { context, version, request, .. } = call;
+        self.replicas.is_cut_off()
+            && context.client_software.get().is_none_or(|it| it.name != SOFTWARE_NAME)
+            && named(request, *version).is_some()
+            && requests_topic_led_by(image, request, *version, |it| it.node_id == self.node_id)
+    }
+
     fn response_now(&self, call: &Call<MetadataRequest>) -> MetadataResponse {
         let Call { context, version, request, .. } = call;
         let image = self.metadata.image();
         let listener = &context.listener;
         let lost = self.lost_brokers.listed_for(&image, context.client_software.get());
-        let brokers = brokers(&image, listener, self.node_id, &lost);
+        let mut brokers = brokers(&image, listener, self.node_id, &lost);
+        let left_out =
+            (brokers.len() > 1 && self.sends_elsewhere(&image, call)).then_some(self.node_id);
+        brokers.retain(|broker| Some(NodeId(broker.node_id)) != left_out);
         let active = self.controller.active_controller().map_or(-1, |node| node.0);
         let controller_id = match brokers.iter().any(|broker| broker.node_id == active) {
             true => active,
@@ -133,7 +148,9 @@ impl Metadata {
         let view = View {
             image: &image,
             listener,
-            is_suspect: &|broker| self.replicas.is_suspect(broker),
+            is_suspect: &|broker| {
+                Some(broker.node_id) == left_out || self.replicas.is_suspect(broker)
+            },
             operations: operations(request.include_topic_authorized_operations, TOPIC_OPERATIONS),
             leaves_out: *version == 0,
         };

@@ -33,6 +33,10 @@ impl Partition {
         if is_live { Ok(()) } else { Err(ErrorCode::NotLeaderOrFollower) }
     }
 
+    pub(crate) fn is_unconfirmed_leader(&self) -> bool {
+        self.successors().is_some() && self.check_live().is_err()
+    }
+
     /// Fails without a session. For what must not act on old settings, such as retention.
     pub(super) fn check_session(&self) -> Result<(), ErrorCode> {
         if self.node.host.is_live() { Ok(()) } else { Err(ErrorCode::NotLeaderOrFollower) }

@@ -123,6 +123,7 @@ async fn rule_outage_broker_stops_until_it_has_the_acls_that_another_has() {
     cluster.controller.record(MetadataRecord::Access(AccessRecord::Acl { acl, is_there: true }));
     cluster.publish();
     assert_eq!(cluster.produce(1, 1, 1).await, Err(NOT_LEADER));
+    assert!(cluster.node(1).replicas.is_cut_off());
     cluster.withhold_no_more();
     until_acknowledged(&cluster, 1).await;
 }
@@ -134,6 +135,9 @@ async fn rule_outage_follower_of_an_earlier_release_confirms_nothing() {
     expire_session(&cluster);
     eventually("node 2 to confirm", || cluster.node(1).replicas.serves_without_controller()).await;
     assert_eq!(cluster.produce(1, 1, -1).await, Err(NOT_LEADER));
+    let reason = "1 of the partitions led here wait for a controller, or for broker 3";
+    eventually(reason, || cluster.node(1).replicas.reason_to_stop().as_deref() == Some(reason))
+        .await;
 }
 
 #[tokio::test]
