@@ -173,6 +173,11 @@ impl DecisionLoop {
         self.announce_voters(term, &mut working, &mut drafts);
         for pending in batch {
             let decision = self.decide(&working, pending.id, pending.command.clone());
+            if let Command::RegisterBroker(request) = &pending.command
+                && request.is_lossless_restart(&working)
+            {
+                self.leadership.note_restart(request.node_id);
+            }
             let sign = self.leadership.last_sign(&pending.command);
             let occasion = (sign, pending.requested_by.as_deref());
             match take_in(&mut working, &mut drafts, &decision.groups, occasion) {

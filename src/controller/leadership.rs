@@ -171,6 +171,13 @@ impl ControllerLeadership {
         table.silent(now).collect()
     }
 
+    /// Records that a new process of that broker has all its records, and wants to register.
+    pub(crate) fn note_restart(&self, node_id: NodeId) {
+        if let Some((_, table)) = &mut self.state.lock().sessions {
+            table.note_restart(node_id);
+        }
+    }
+
     /// Records that a connection from that node has ended.
     pub fn note_broken(&self, node_id: NodeId) {
         self.broken.lock().insert(node_id, self.clock.monotonic());

@@ -55,6 +55,8 @@ struct Session {
     /// The reason why the session has ended, if it has.
     ended: Option<FenceCause>,
     lengthened_at: Monotonic,
+    /// True if a new process with all of this one's records waits to register.
+    is_restarted: bool,
 }
 
 /// The sessions of all brokers, as the active controller sees them.
@@ -134,10 +136,20 @@ impl BrokerSessions {
         )
     }
 
+    pub(crate) fn note_restart(&mut self, node_id: NodeId) {
+        if let Some(session) = self.sessions.get_mut(&node_id) {
+            session.is_restarted = true;
+        }
+    }
+
     /// Returns the brokers whose sessions have ended, and the causes. Each stays here until it is
     /// heard again, so that a fence that failed is asked for again.
+    /// Restarted ones come last, because the last to leave an ISR stays eligible.
     pub fn ended(&self) -> impl Iterator<Item = (NodeId, BrokerEpoch, FenceCause)> + '_ {
-        self.sessions.iter().filter_map(|(node_id, session)| {
+        let such = |is_restarted| {
+            self.sessions.iter().filter(move |(_, it)| it.is_restarted == is_restarted)
+        };
+        such(false).chain(such(true)).filter_map(|(node_id, session)| {
             session.ended.map(|cause| (*node_id, session.heard.broker_epoch, cause))
         })
     }
@@ -184,6 +196,7 @@ impl Session {
             expires: now.plus(options.session),
             ended: None,
             lengthened_at: now,
+            is_restarted: false,
         }
     }
 }
@@ -218,6 +231,16 @@ mod tests {
     #[test]
     fn a_new_controller_gives_a_fresh_session() {
         assert_eq!(ends_at(&mut table(), 100, 5000), Some(2100));
+    }
+
+    #[test]
+    fn restarted_broker_is_fenced_after_those_that_stay_away() {
+        let brokers = [1, 2, 3].map(|id| (NodeId(id), BrokerEpoch(7)));
+        let mut table =
+            BrokerSessions::for_new_controller(LivenessOptions::default(), at(0), brokers);
+        table.note_restart(A);
+        ends_at(&mut table, 100, 5000);
+        assert_eq!(Vec::from_iter(table.ended().map(|(node, ..)| node.0)), [2, 3, 1]);
     }
 
     #[test]

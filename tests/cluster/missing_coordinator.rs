@@ -80,7 +80,7 @@ fn change_of_all_groups_fails_while_one_coordinator_is_offline() {
 
 #[test]
 fn change_of_all_groups_fails_while_a_leader_does_not_coordinate() {
-    let mut cluster = with_a_group("");
+    let mut cluster = with_a_group("ottla.quorum.required=true\n");
     let coordinator = cluster.leader("__consumer_offsets", 0);
     // Without the controllers its session ends, and the metadata still names it.
     (1..=3).filter(|id| *id != coordinator).for_each(|id| cluster.kill(id));

@@ -103,6 +103,19 @@ fn register_new(
     draft.reply(Reply::Registered { broker_epoch })
 }
 
+impl RegisterBroker {
+    /// True if this process has everything that the registered one had.
+    pub(crate) fn is_lossless_restart(&self, image: &Image) -> bool {
+        image.broker(self.node_id).is_some_and(|known| {
+            let kept = self
+                .directories
+                .iter()
+                .filter(|it| lost_nothing(it.previous_run, Some(known.broker_epoch)));
+            known.directories.iter().all(|id| kept.clone().any(|it| it.id == *id))
+        })
+    }
+}
+
 /// Rule `unclean`. A marker of another registration says nothing about the last one.
 fn lost_nothing(run: PreviousRun, previous: Option<BrokerEpoch>) -> bool {
     match run {
