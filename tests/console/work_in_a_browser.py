@@ -164,7 +164,8 @@ def sees_a_broker_die(one) -> None:
     led = one.page.locator(".replica.leads").filter(has_text="3")
     expect(led, "broker 3 leads nothing any more").to_have_count(0)
     one.sees(".replica.out", "3", "that broker 3 is not in sync")
-    one.page.get_by_role("link", name="Timeline").click()
+    # The cluster's timeline names no topic if the broker has led more than ten.
+    one.open(f"topics/{TOPIC}/events")
     one.page.get_by_label("Search events").fill(TOPIC)
     why = one.page.locator(".story li").filter(has_text=re.compile(rf"{TOPIC}.*3 → \d.*because"))
     expect(why.first, "the timeline says why the leader moved").to_be_visible()
