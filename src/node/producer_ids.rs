@@ -97,8 +97,8 @@ impl ProducerIds {
     pub async fn prefetch(self: Arc<Self>, broker: Arc<BrokerLifecycle>) {
         loop {
             tokio::time::sleep(PREFETCH_INTERVAL).await;
-            // The first topic would end the block.
-            if !broker.is_live() || self.metadata.image().topics.is_empty() {
+            // As in Kafka, a cluster's first producer gets the id 0.
+            if !broker.is_live() || self.metadata.image().next_producer_id == ProducerId(0) {
                 continue;
             }
             if !self.block.lock().await.is_low(self.metadata.image()) {
