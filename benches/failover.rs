@@ -1,14 +1,15 @@
 //! How soon after `kill -9` of a partition's leader the next record is acknowledged, and whether
 //! anything acknowledged is lost, doubled or out of order after many such kills.
 //!
-//!     ./scripts/bench.sh failover [KILLS] [defaults]
+//!     ./scripts/bench.sh failover [KILLS] [defaults] [load-balancer]
 //!
 //! Three brokers on this machine, one topic of three partitions with three replicas and
 //! `min.insync.replicas=2`, and one idempotent acks=all producer (librdkafka) at 2,000 records a
 //! second, whose settings are in `tests/cluster/history.rs` (`Load::start_in_fine_steps`); with
 //! `defaults` they are librdkafka's own, but for idempotence. The gap is from just before the kill
 //! to the acknowledgement of the first record sent after it. Every other kill is of a leader that
-//! is the active controller as well.
+//! is the active controller as well. With `load-balancer`, clients reach each broker through a TCP
+//! proxy, which accepts connections for a dead one too. `OTTLA` names another binary for the brokers.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, dead_code)]
 
 #[path = "../tests/cluster/harness.rs"]
@@ -18,9 +19,13 @@ mod history;
 #[path = "../tests/cluster/logs.rs"]
 mod logs;
 
+use std::fs;
 use std::time::{Duration, Instant};
 
-use harness::Cluster;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::Runtime;
+
+use harness::{Cluster, Host, Node, free_port};
 use history::{Load, settle};
 
 const TOPIC: &str = "failover";
@@ -29,9 +34,10 @@ const RATE: u32 = 2_000;
 
 fn main() {
     let kills = std::env::args().skip(1).find_map(|argument| argument.parse().ok()).unwrap_or(20);
-    let mut cluster = Cluster::start(3, "");
+    let proxies = Runtime::new().unwrap();
+    let mut cluster = start_cluster(has_argument("load-balancer").then_some(&proxies));
     cluster.create_topic(TOPIC, PARTITIONS, 3, &[("min.insync.replicas", "2")]);
-    let start = match std::env::args().any(|argument| argument == "defaults") {
+    let start = match has_argument("defaults") {
         true => Load::start_with_defaults,
         false => Load::start_in_fine_steps,
     };
@@ -99,4 +105,48 @@ fn summary(class: &str, mut gaps: Vec<Duration>) {
         ),
         None => println!("{class}: no kill"),
     }
+}
+
+fn has_argument(word: &str) -> bool {
+    std::env::args().any(|argument| argument == word)
+}
+
+fn start_cluster(proxies: Option<&Runtime>) -> Cluster {
+    let program = std::env::var_os("OTTLA").unwrap_or_else(|| harness::OTTLA.into());
+    let (root, hosts) = (tempfile::tempdir().unwrap(), vec![Host::local(); 3]);
+    let mut cluster = Cluster::configure(root, program.as_ref(), &hosts, 1, "");
+    for id in 1..=3 {
+        if let Some(runtime) = proxies {
+            runtime.block_on(put_behind_a_proxy(cluster.node(id)));
+        }
+        cluster.spawn(id);
+    }
+    cluster.await_brokers(3);
+    cluster
+}
+
+/// Advertises a proxy to clients, and gives the brokers a listener of their own.
+async fn put_behind_a_proxy(node: &Node) {
+    let (proxy, broker) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), node.server());
+    let (outside, internal) =
+        (proxy.local_addr().unwrap(), format!("INTERNAL://127.0.0.1:{}", free_port()));
+    let properties = fs::read_to_string(&node.config)
+        .unwrap()
+        .replace(&format!("{broker}\n"), &format!("{outside}\n"))
+        .replace("listeners=PLAINTEXT", &format!("listeners={internal},PLAINTEXT"))
+        .replace("protocol.map=", "protocol.map=INTERNAL:PLAINTEXT,")
+        .replace("listener.name=PLAINTEXT", "listener.name=INTERNAL");
+    fs::write(&node.config, properties).unwrap();
+    tokio::spawn(async move {
+        while let Ok((client, _)) = proxy.accept().await {
+            tokio::spawn(forward(client, broker.clone()));
+        }
+    });
+}
+
+async fn forward(mut client: TcpStream, broker: String) -> std::io::Result<(u64, u64)> {
+    let mut broker = TcpStream::connect(broker).await?;
+    client.set_nodelay(true)?;
+    broker.set_nodelay(true)?;
+    tokio::io::copy_bidirectional(&mut client, &mut broker).await
 }
