@@ -101,6 +101,7 @@ pub(super) struct BrokerProbe {
     pub caught_up: watch::Receiver<bool>,
     pub directories: Vec<Arc<LogDirectory>>,
     pub tiering: Option<Arc<Tiering>>,
+    pub is_quorum_required: bool,
 }
 
 impl BrokerProbe {
@@ -130,6 +131,10 @@ impl BrokerProbe {
                     ),
                 )
             }
+            (HealthState::Fenced, reason) if self.is_quorum_required && !is_unreachable => (
+                HealthState::Fenced,
+                format!("{reason}; with ottla.quorum.required=true it serves nothing meanwhile"),
+            ),
             other => other,
         }
     }

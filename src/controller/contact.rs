@@ -173,7 +173,18 @@ impl Controller {
 
     /// Says why this node has no active controller, once that has lasted.
     pub fn reason_without_leader(&self) -> Option<String> {
-        self.reason_to_abstain().or_else(|| Some(self.lost_contact()?.to_string()))
+        self.reason_to_abstain()
+            .or_else(|| Some(self.lost_contact()?.to_string()))
+            .or_else(|| self.reason_not_joined())
+    }
+
+    /// A node that has not joined yet knows only the configured voters.
+    fn reason_not_joined(&self) -> Option<String> {
+        self.old_metadata()?;
+        self.seeds.voters().iter().find_map(|voter| {
+            let (node, failure) = (voter.node_id, self.pulse.failure(voter.node_id)?);
+            Some(format!("cannot connect to controller {node} at {}: {failure}", address(voter)))
+        })
     }
 
     /// Returns what is missing if this node has heard no active controller for longer than a session.

@@ -400,7 +400,7 @@ impl Controller {
             };
             match response {
                 Some(response) if !is_not_controller(&response) => return Ok(response),
-                None if self.old_metadata().is_some() => {
+                Some(_) | None if self.old_metadata().is_some() => {
                     let elected = self.until_led_by_other_than(leader);
                     let _ = tokio::time::timeout(OUTAGE_RETRY_PAUSE.min(remaining), elected).await;
                 }

@@ -30,7 +30,7 @@ pub enum FrameError {
     #[error("this looks like HTTP ({0}): is the client using the right port?")]
     Http(String),
     /// A negative length.
-    #[error("a frame claims a length of {0} bytes")]
+    #[error("a frame claims a length of {0} bytes: are the port and the security protocol right?")]
     Negative(i32),
     /// A length of zero: the frame has not even a header.
     #[error("a frame of no bytes")]

@@ -127,6 +127,11 @@ async fn exchange(
     let request = SaslHandshakeRequest { mechanism: mechanism.name().into() };
     let handshake = connection.call(&request).await?;
     if handshake.error_code != 0 {
+        if handshake.mechanisms.is_empty() {
+            return Err(denied(
+                "its listener has no SASL: check the port and the security protocol".to_owned(),
+            ));
+        }
         let has: Vec<&str> = handshake.mechanisms.iter().map(|name| &**name).collect();
         let has = has.join(", ");
         let name = mechanism.name();
