@@ -271,7 +271,7 @@ impl Admission {
                         break;
                     }
                     Ok(PeerResponse::Join(JoinResponse::NotLeader)) => {
-                        leader = self.leader_by(client).await.or(leader);
+                        leader = client.leader(JOIN_PATIENCE).await.or(leader);
                     }
                     Ok(_) => {
                         explanations.push(format!("{} answered out of turn", client.target()));
@@ -357,15 +357,6 @@ impl Admission {
             }
         }
         Ok(None)
-    }
-
-    /// Returns where the leader is, by what another node knows: it may have become a voter after this
-    /// node was configured.
-    async fn leader_by(&self, client: &PeerClient) -> Option<HostPort> {
-        match client.call(&PeerRequest::WhoLeads, JOIN_PATIENCE).await {
-            Ok(PeerResponse::Leader(leader)) => leader.as_ref().map(address),
-            Ok(_) | Err(_) => None,
-        }
     }
 
     /// Returns the addresses of the controllers in the configuration, and of the present voters as

@@ -11,7 +11,6 @@ use tokio::time::{sleep, timeout};
 use crate::handle::Controller;
 use crate::peer::build::REVERSE_CONNECTIONS;
 use crate::peer::connection::{MISDIRECTED, connect};
-use crate::peer::message::{PeerRequest, PeerResponse};
 use crate::peer::reverse::{Use, until_used};
 use crate::peer::{Kind, PeerClient, PeerClientOptions};
 use crate::raft::types::address;
@@ -77,19 +76,16 @@ impl Controller {
         targets
     }
 
-    /// The leader may have become a voter after this broker last had metadata.
+    /// Each round connects anew: an old connection may lead to a machine that has vanished.
     async fn look_for_unknown_leader(&self, known: impl Iterator<Item = &HostPort>) {
         let known: BTreeSet<&HostPort> = known.collect();
         let seeds = self.seeds.addresses().iter().filter(|it| !known.contains(it));
         let targets: Vec<HostPort> = seeds.chain(known.iter().copied()).cloned().collect();
         let requests = targets.into_iter().map(|target| async move {
             let client = PeerClient::new(Arc::clone(&self.peers), target, None, Kind::Requests);
-            match client.call(&PeerRequest::WhoLeads, LEADERLESS).await {
-                Ok(PeerResponse::Leader(leader)) => leader,
-                Ok(_) | Err(_) => None,
-            }
+            client.leader(LEADERLESS).await
         });
-        let mut named = join_all(requests).await.into_iter().flatten().map(|it| address(&it));
+        let mut named = join_all(requests).await.into_iter().flatten();
         if let Some(leader) = named.find(|it| !known.contains(it)) {
             *self.named_leader.lock() = Some(leader);
         }

@@ -64,7 +64,7 @@ impl Controller {
 
     async fn accepting_address(&self, broker: &BrokerRegistration) -> Option<HostPort> {
         let peers = &self.peers;
-        let mut members = peers.members.voters().into_iter().chain(peers.members.observers());
+        let mut members = peers.members.all();
         let (_, member) =
             members.find(|(id, it)| it.node_id == broker.node_id && peers.presence.is_held(*id))?;
         let address = address(&member);

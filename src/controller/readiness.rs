@@ -25,7 +25,7 @@ impl Controller {
             return Vec::new();
         }
         let (image, mut nodes) = (self.metadata.image(), Vec::new());
-        for (id, member) in voters.into_iter().chain(peers.members.observers()) {
+        for (id, member) in peers.members.all() {
             let node = member.node_id;
             let is_live =
                 peers.presence.is_held(id) || image.broker(node).is_some_and(|it| it.is_active());

@@ -59,9 +59,8 @@ impl Controller {
         }
         let mut members = this.upgrade().map(|it| it.members_to_ask()).unwrap_or_default();
         if !members.is_empty() {
-            let all =
-                peers.members.voters().into_values().chain(peers.members.observers().into_values());
-            peers.await_lookups(&all.map(|it| address(&it)).collect::<Vec<_>>()).await;
+            let addresses: Vec<_> = peers.members.all().map(|(_, it)| address(&it)).collect();
+            peers.await_lookups(&addresses).await;
         }
         loop {
             let began = clock.monotonic();

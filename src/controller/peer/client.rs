@@ -13,6 +13,7 @@ use crate::peer::members::Members;
 use crate::peer::message::{PeerRequest, PeerResponse};
 use crate::peer::reverse::ReverseConnections;
 use crate::peer::{Builds, PeerError, Presence, RoundTrips};
+use crate::raft::types::address;
 use ottla_metadata::MetadataSource;
 use ottla_net::transport::{HostPort, Network};
 use ottla_types::{DirectoryId, IncarnationId, NodeId};
@@ -144,6 +145,14 @@ impl PeerClient {
     /// Returns who the peer is.
     pub async fn who(&self, patience: Duration) -> Result<Identity, PeerError> {
         self.within(patience, self.connection().who()).await
+    }
+
+    /// Returns where the leader is, by what the peer knows. It may have become a voter after this node last had metadata.
+    pub(crate) async fn leader(&self, patience: Duration) -> Option<HostPort> {
+        match self.call(&PeerRequest::WhoLeads, patience).await {
+            Ok(PeerResponse::Leader(leader)) => leader.as_ref().map(address),
+            Ok(_) | Err(_) => None,
+        }
     }
 
     async fn within<T>(

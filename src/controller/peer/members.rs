@@ -32,6 +32,11 @@ impl Members {
         self.current.get().map(|current| current()).unwrap_or_default()
     }
 
+    /// The voters, then the observers.
+    pub fn all(&self) -> impl Iterator<Item = (DirectoryId, MemberNode)> + use<> {
+        self.voters().into_iter().chain(self.observers())
+    }
+
     pub fn voters(&self) -> BTreeMap<DirectoryId, MemberNode> {
         self.with_vote(true)
     }
