@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ottla_net::client::ClientError;
+use ottla_security::NOT_ENFORCED;
 use ottla_types::{ErrorCode, NodeId, TopicName};
 
 /// The beginning of a broker's message when it has waited for a quorum in vain.
@@ -90,7 +91,7 @@ impl ClientFailure {
     /// True if the user had better hear of it now than after more attempts.
     pub(crate) fn is_outage(&self) -> bool {
         matches!(self, ClientFailure::Unreachable { .. })
-            || matches!(self, ClientFailure::Refused { message: Some(it), .. } if it.starts_with(NEEDS_CONTROLLER))
+            || matches!(self, ClientFailure::Refused { message: Some(it), .. } if it.starts_with(NEEDS_CONTROLLER) || it.starts_with(NOT_ENFORCED))
     }
 
     /// True if another attempt may succeed.

@@ -14,6 +14,7 @@
 //! - `suspicion`, `suspects`: the detection of dead or lost brokers and leaders of the quorum; `probes`: the
 //!   addresses that show something about a broker
 //! - [`contact`]: what is missing while no active controller is heard, and how old the metadata is
+//! - `revocations`: the wait until enough brokers have a change of access
 //! - `reach`: whether the other voters can connect to this one; `resigning`: a controller that they
 //!   cannot reach gives way
 //! - [`admission`], [`formation`]: a node becomes a member, and a cluster is formed; `seeds`: the
@@ -159,6 +160,7 @@ mod relay;
 mod reported_times;
 mod resigning;
 mod restored;
+mod revocations;
 mod seeds;
 mod service;
 mod start;

@@ -235,6 +235,11 @@ impl BrokerLifecycle {
         self.shared.wishes.lock().is_unreachable = is_unreachable;
     }
 
+    /// True from before the controller can know of a controlled shutdown.
+    pub fn is_stopping(&self) -> bool {
+        self.shared.wishes.lock().stop
+    }
+
     pub fn is_unreachable(&self) -> bool {
         self.shared.wishes.lock().is_unreachable
     }

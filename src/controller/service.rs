@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use uuid::Uuid;
 
 use crate::handle::Controller;
-use crate::machine::Command;
+use crate::machine::{Command, Reply};
 use crate::membership;
 use crate::peer::build::TAKEOVER;
 use crate::peer::frame::{Hello, Introduction};
@@ -19,6 +19,7 @@ use crate::peer::presence::{PeerSession, Taken};
 use crate::peer::{Build, Kind, PeerService, Welcome, serve_peer};
 use crate::raft::appending::append_entries;
 use crate::raft::types::{MemberNode, Metrics};
+use crate::revocations;
 use ottla_log::LastRegistration;
 use ottla_net::transport::{BoxStream, HostPort};
 use ottla_types::{DirectoryId, ErrorCode, NodeId};
@@ -306,7 +307,19 @@ impl Controller {
     async fn carry_out(&self, id: Option<Uuid>, submission: Submission) -> PeerResponse {
         let patience = Duration::from_millis(submission.remaining_ms);
         let requested_by = submission.origin.client();
+        // A node itself only adds the cluster's first users.
+        let is_revocation = !submission.origin.client_address.is_empty()
+            && revocations::may_revoke(&submission.command);
+        // The submitter hears the reason before it gives up.
+        let deadline = self.clock.monotonic().plus(patience * 4 / 5);
         let done = self.submit_here(submission.command, id, requested_by, patience).await;
+        if is_revocation
+            && !matches!(done, Err(_) | Ok(Reply::Refused(_)))
+            && let Err(refusal) =
+                self.await_enforcement(deadline.since(self.clock.monotonic())).await
+        {
+            return PeerResponse::Submit(Ok(Reply::Refused(refusal)));
+        }
         PeerResponse::Submit(done)
     }
 

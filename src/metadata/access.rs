@@ -121,12 +121,15 @@ impl Access {
         acls.chain(credentials).chain(quotas).chain(tokens)
     }
 
-    /// Tells two brokers whether they have the same ACLs and users. No secret goes into it, but each password's salt.
+    /// Tells two brokers whether they have the same ACLs, users and tokens. No secret goes into it, but each password's salt.
     #[must_use]
     pub fn checksum(&self) -> u32 {
         let acls = self.acls.iter().map(|acl| format!("{acl:?}"));
         let users = self.credentials.iter().map(|(user, it)| format!("{user:?} {:?}", it.salt));
-        acls.chain(users).fold(0, |sum, line| crc32c::crc32c_append(sum, line.as_bytes()))
+        let tokens = self.tokens.iter().map(|(id, it)| format!("{id} {}", it.expires_at.0));
+        acls.chain(users)
+            .chain(tokens)
+            .fold(0, |sum, line| crc32c::crc32c_append(sum, line.as_bytes()))
     }
 
     /// Describes everything that is there, for people; none if there is nothing.

@@ -13,7 +13,7 @@ use super::confirmations::{Confirmation, LedPartitions};
 use super::options::Session;
 use super::replicas::Replicas;
 use ottla_metadata::features::knows_confirm_leadership;
-use ottla_metadata::{BrokerRegistration, Image};
+use ottla_metadata::{Access, BrokerRegistration, Image};
 use ottla_net::client::{ClientError, ClientOptions, Connection};
 use ottla_protocol::own::confirm_leadership::{
     ConfirmLeadershipRequest, ConfirmLeadershipResponse, LedPartition,
@@ -39,6 +39,8 @@ const ENOUGH_SHUT_OUT: usize = 2;
 struct Poll {
     connection: Connection,
     listed: Option<(Offset, Arc<LedPartitions>)>,
+    /// This broker's metadata offset at that time. The checksum of the ACLs comes only with a list.
+    compared_with: Offset,
 }
 
 impl Replicas {
@@ -64,6 +66,7 @@ impl Replicas {
         ConfirmLeadershipResponse {
             incarnation_id: image
                 .broker(self.node_id())
+                .filter(|_| !self.context.host.is_stopping())
                 .map(|it| it.incarnation.0)
                 .unwrap_or_default(),
             metadata_offset: image.offset().0,
@@ -118,6 +121,12 @@ impl Replicas {
                     .to_owned(),
             );
         }
+        if confirmations.lacks_majority(now) {
+            return Some(format!(
+                "with ACLs or users it serves nothing unless it reaches a controller, or most of the {} registered brokers",
+                self.image().brokers.len()
+            ));
+        }
         let mut silent = self.other_unfenced_brokers();
         silent.retain(|node| confirmations.count(&[*node], |it| now <= it.expires) == Some(0));
         let silent: Vec<String> = silent.iter().map(|node| format!("broker {node}")).collect();
@@ -157,6 +166,14 @@ impl Replicas {
         others.map(|it| it.node_id).collect()
     }
 
+    /// The other brokers that the controller counts when it revokes access; none if there is nothing to revoke.
+    fn brokers_of_revocations(&self, image: &Image) -> Vec<NodeId> {
+        let Access { credentials, tokens, .. } = &*image.access;
+        let is_secured =
+            self.context.host.has_authorizer() || !credentials.is_empty() || !tokens.is_empty();
+        image.brokers.keys().copied().filter(|it| is_secured && *it != self.node_id()).collect()
+    }
+
     fn own_epoch(&self, image: &Image) -> BrokerEpoch {
         image.broker(self.node_id()).map_or(BrokerEpoch::NONE, |it| it.broker_epoch)
     }
@@ -178,9 +195,11 @@ impl Replicas {
         loop {
             versions.borrow_and_update();
             let image = self.image();
-            self.context
-                .confirmations
-                .note_own_metadata(image.offset(), self.other_unfenced_brokers());
+            self.context.confirmations.note_own_metadata(
+                image.offset(),
+                self.other_unfenced_brokers(),
+                self.brokers_of_revocations(&image),
+            );
             let new = self.polled(&image).map(|it| it.node_id).filter(|it| nodes.insert(*it));
             polls.extend(new.map(|node| self.poll_broker(node)));
             drop(image);
@@ -226,8 +245,13 @@ impl Replicas {
         let session = self.context.host.session_timeout();
         let mut poll = match poll {
             Some(poll) => poll,
-            None => Poll { connection: self.connect_to_poll(node, session).await?, listed: None },
+            None => Poll {
+                connection: self.connect_to_poll(node, session).await?,
+                listed: None,
+                compared_with: Offset::UNKNOWN,
+            },
         };
+        poll.listed.take_if(|_| poll.compared_with != self.image().offset());
         let request = ConfirmLeadershipRequest {
             broker_id: self.node_id().0,
             broker_epoch: self.own_epoch(&self.image()).0,
@@ -243,6 +267,7 @@ impl Replicas {
         self.compare_metadata(node, &image, &response);
         if let Some(partitions) = &response.partitions {
             poll.listed = Some((offset, Arc::new(partitions.iter().map(led_partition).collect())));
+            poll.compared_with = image.offset();
         }
         // A later process has registered with a controller that this broker has not heard.
         let is_known =
@@ -264,7 +289,7 @@ impl Replicas {
         } else if theirs.partitions.is_some()
             && theirs.access_checksum != i64::from(image.access.checksum())
         {
-            "changes ACLs or users"
+            "changes ACLs, users or tokens"
         } else {
             return;
         };

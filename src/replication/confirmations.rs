@@ -46,8 +46,16 @@ struct State {
     peers: BTreeMap<NodeId, Peer>,
     /// The other brokers in service, by this one's metadata.
     unfenced: Vec<NodeId>,
+    /// All other registered brokers if access can be revoked; else empty.
+    registered: Vec<NodeId>,
     /// The offset of metadata that this broker lacks, and must not serve without.
     missed: Option<Offset>,
+}
+
+impl State {
+    fn given_by(&self, nodes: &[NodeId]) -> impl Iterator<Item = &Confirmation> {
+        nodes.iter().filter_map(|node| self.peers.get(node)?.confirmation.as_ref())
+    }
 }
 
 #[derive(Debug, Default)]
@@ -86,8 +94,7 @@ impl Confirmations {
         such: impl Fn(&Confirmation) -> bool,
     ) -> Option<usize> {
         let state = self.state.lock();
-        let given = nodes.iter().filter_map(|node| state.peers.get(node)?.confirmation.as_ref());
-        state.missed.is_none().then(|| given.filter(|it| such(it)).count())
+        state.missed.is_none().then(|| state.given_by(nodes).filter(|it| such(it)).count())
     }
 
     /// Looks again after each response. The future may be dropped.
@@ -125,10 +132,15 @@ impl Confirmations {
         before.is_none()
     }
 
-    pub(super) fn note_own_metadata(&self, offset: Offset, unfenced: Vec<NodeId>) {
+    pub(super) fn note_own_metadata(
+        &self,
+        offset: Offset,
+        unfenced: Vec<NodeId>,
+        registered: Vec<NodeId>,
+    ) {
         let mut state = self.state.lock();
         state.missed.take_if(|missed| *missed <= offset);
-        state.unfenced = unfenced;
+        (state.unfenced, state.registered) = (unfenced, registered);
     }
 
     pub(super) fn note_refused(&self, node: NodeId, now: Monotonic) {
@@ -148,6 +160,14 @@ impl Confirmations {
             }
         }
         silent > here
+    }
+
+    /// True if a revocation may have succeeded without any broker on this side. Brokers that are fenced or refuse connections
+    /// count against it: they may run behind a firewall.
+    pub(super) fn lacks_majority(&self, now: Monotonic) -> bool {
+        let state = self.state.lock();
+        let confirming = state.given_by(&state.registered).filter(|it| now <= it.expires).count();
+        confirming * 2 < state.registered.len()
     }
 
     pub(super) fn note_heard(&self, node: NodeId, now: Monotonic) {
@@ -193,7 +213,7 @@ mod tests {
     fn rule_outage_minority_is_outnumbered_by_silent_brokers_but_not_by_dead_ones() {
         let (confirmations, span) = (Confirmations::default(), Duration::from_secs(2));
         let now = Monotonic(span);
-        confirmations.note_own_metadata(Offset::ZERO, (2..=5).map(NodeId).collect());
+        confirmations.note_own_metadata(Offset::ZERO, (2..=5).map(NodeId).collect(), Vec::new());
         confirmations.responded(NodeId(2), None, (now, span));
         assert!(confirmations.is_outnumbered(now, span));
         confirmations.note_refused(NodeId(3), now);

@@ -8,7 +8,7 @@ use arc_swap::ArcSwap;
 
 use super::confirmations::Confirmations;
 use super::leader::{BrokerStanding, Standings};
-use super::options::{ReplicaHost, ReplicaOptions};
+use super::options::{ReplicaHost, ReplicaOptions, Session};
 use super::suspects::Suspects;
 use super::throttle::{Side, Throttle};
 use super::unsynced::Unsynced;
@@ -57,7 +57,23 @@ pub(super) struct NodeContext {
 impl NodeContext {
     /// True if this broker is in the minority of a network partition, as far as it can tell (rule `outage`).
     pub(super) fn is_outnumbered(&self) -> bool {
-        self.confirmations.is_outnumbered(self.clock.monotonic(), self.host.session_timeout())
+        let now = self.clock.monotonic();
+        // Once its session has ended, it requests no confirmations.
+        self.confirmations.is_outnumbered(now, self.host.session_timeout())
+            || (self.confirmations.lacks_majority(now) && self.host.session() != Session::Ended)
+    }
+
+    /// Followers go on without a controller, or that time would count as their lag (rule `outage`). But their right to
+    /// fetch can be revoked too.
+    pub(super) fn serves_followers(&self) -> bool {
+        match self.host.session() {
+            Session::Live | Session::Overdue => true,
+            Session::Expired => {
+                !self.confirmations.has_missed()
+                    && !self.confirmations.lacks_majority(self.clock.monotonic())
+            }
+            Session::Ended => false,
+        }
     }
 
     /// The time until more throttled bytes may go that way.

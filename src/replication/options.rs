@@ -94,6 +94,16 @@ pub trait ReplicaHost: Send + Sync + 'static {
         if self.is_live() { Session::Live } else { Session::Ended }
     }
 
+    /// True in a controlled shutdown. The controller may then take this broker for gone (rule `revocation`).
+    fn is_stopping(&self) -> bool {
+        false
+    }
+
+    /// True if `authorizer.class.name` is set.
+    fn has_authorizer(&self) -> bool {
+        false
+    }
+
     /// `broker.session.timeout.ms`.
     fn session_timeout(&self) -> Duration {
         Duration::from_secs(2)

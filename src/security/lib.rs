@@ -56,6 +56,9 @@ pub fn principal(principal_type: &str, name: &str) -> String {
     format!("{principal_type}:{name}")
 }
 
+/// The beginning of the controller's message when a change of ACLs, users or tokens has reached too few brokers.
+pub const NOT_ENFORCED: &str = "The change is stored, but most brokers have not received it";
+
 /// Reads a setting by Kafka's name for it; none if it is not set.
 pub type Settings<'a> = &'a dyn Fn(&str) -> Option<String>;
 

@@ -21,7 +21,7 @@
 //! - `networks`: a network for each node, whose links can be cut, long and narrow
 //! - `vanished`: a machine that is gone without a word; `distance`: nodes that are far apart
 //! - `walled`: a firewall keeps everybody away from the controller
-//! - `lost_majority`: most controllers are dead
+//! - `lost_majority`: most controllers are dead; `outages`: what brokers and tools do without them
 //! - `copies`: a copy of a cluster beside it is refused, and becomes a cluster of its own
 //! - `backup`: a backup under load is restored; a group skips nothing, and transactions are whole
 //! - `recorded`: clients' histories under kills, pauses and cut networks, judged by the `checker`
@@ -84,6 +84,7 @@ mod networks;
 mod old_data;
 mod open_files;
 mod operator;
+mod outages;
 mod recorded;
 mod remote_tools;
 mod schemas;

@@ -9,7 +9,7 @@ use crate::faults::Weights;
 use crate::leaks;
 use crate::mirror::plan::MirrorPlan;
 use crate::queues::plan::QueuePlan;
-use crate::quorum_outage::plan::{Course, OUTAGE, OutagePlan, PAIRS};
+use crate::quorum_outage::plan::{Course, OutagePlan, PAIRS};
 use crate::streams::plan::StreamsPlan;
 use crate::tiering::plan::{Retention, TieringPlan};
 use crate::workload::plan::{Plan, Sending};
@@ -77,7 +77,9 @@ pub struct Options {
 impl Options {
     /// Returns the number of voters: the nodes up to this one.
     pub fn voters(&self) -> i32 {
-        if self.joins_late().is_some() { self.nodes - 1 } else { self.nodes }
+        let has_pure_brokers = self.joins_late().is_some()
+            || self.quorum_outage.is_some_and(|it| it.course == Course::MostBrokersAreCutOff);
+        if has_pure_brokers { 3 } else { self.nodes }
     }
 
     /// Returns the node that joins only once the cluster is at work.
@@ -152,23 +154,25 @@ impl Options {
     /// Returns a run in which some brokers or all have no controller for several sessions.
     pub fn quorum_outages(seed: u64) -> Options {
         let (outage, usual) = (OutagePlan::of(seed), Plan::of(seed));
-        let is_calm = outage.course == Course::Calm;
+        let sizes = match outage.course {
+            // With four, the balancer would move replicas as the outage begins.
+            Course::Calm => [3, 3, 3, 5],
+            Course::MostBrokersAreCutOff => [5; 4],
+            _ => [3, 4, 4, 5],
+        };
         let plan = Plan {
             partitions: usual.partitions.min(2),
             readers: 1,
             keeps_offsets: true,
             votes: false,
-            // A broker stops if it misses the last change of the ACLs.
-            rules: usual.rules && !is_calm,
+            rules: outage.changes_acls,
             leisure: 15,
             ..usual
         };
         Options {
-            // With four, the balancer would move replicas as the outage begins.
-            nodes: (if is_calm { [3, 3, 3, 5] } else { [3, 4, 4, 5] })
-                [mix(seed ^ 0x0de5) as usize % 4],
+            nodes: sizes[mix(seed ^ 0x0de5) as usize % 4],
             plan,
-            working: OUTAGE.end + Duration::from_millis(1_500),
+            working: outage.end + Duration::from_millis(1_500),
             steady: false,
             hasty: true,
             weights: Weights::without_losses(),

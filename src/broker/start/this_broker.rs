@@ -70,9 +70,19 @@ impl ReplicaHost for ThisBroker {
         match self.lifecycle.session_age() {
             Some(age) if age <= timeout / 3 => Session::Live,
             Some(age) if age <= timeout => Session::Overdue,
-            Some(_) if !self.live.current().is_quorum_required => Session::Expired,
+            Some(_) if !self.live.current().is_quorum_required && !self.is_stopping() => {
+                Session::Expired
+            }
             Some(_) | None => Session::Ended,
         }
+    }
+
+    fn is_stopping(&self) -> bool {
+        self.lifecycle.is_stopping()
+    }
+
+    fn has_authorizer(&self) -> bool {
+        self.live.current().security.access.is_some()
     }
 
     fn session_timeout(&self) -> Duration {

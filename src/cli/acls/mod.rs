@@ -103,7 +103,7 @@ async fn list(cluster: &Cluster, args: &AclsArgs) -> anyhow::Result<ExitCode> {
 async fn add(cluster: &Cluster, acls: Vec<Acl>) -> anyhow::Result<ExitCode> {
     let present = find(cluster, &[AclFilter::default()]).await?;
     let (known, new): (Vec<Acl>, Vec<Acl>) =
-        acls.into_iter().partition(|acl| present.binary_search(acl).is_ok());
+        acls.iter().cloned().partition(|acl| present.binary_search(acl).is_ok());
     let mut out = std::io::stdout();
     for acl in &known {
         writeln!(out, "{}", text::exists(acl))?;
@@ -115,8 +115,8 @@ async fn add(cluster: &Cluster, acls: Vec<Acl>) -> anyhow::Result<ExitCode> {
     }
     if !new.is_empty() {
         text::adding(&mut out, &new)?;
-        hinted(cluster.create_acls(&new).await)?;
     }
+    sent(cluster.create_acls(&acls).await, new.is_empty())?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -141,14 +141,23 @@ async fn remove(
             false => entries.iter().map(of_entry).collect(),
         };
         let present = find(cluster, &[target.filter()]).await?;
-        if !present.iter().any(|acl| filters.iter().any(|filter| filter.matches(acl))) {
+        let is_gone = !present.iter().any(|acl| filters.iter().any(|filter| filter.matches(acl)));
+        sent(cluster.delete_acls(&filters).await, is_gone)?;
+        if is_gone {
             let pattern = text::pattern(target);
             eprintln!("No such ACL for {pattern}; 'ottla acls --list' shows those that there are");
-            continue;
         }
-        hinted(cluster.delete_acls(&filters).await)?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// A change is sent even if it seems to be made: one broker's list may be old, and others may lack the change.
+/// Then the user needs no right to make it.
+fn sent(result: Result<(), ClientFailure>, seems_made: bool) -> anyhow::Result<()> {
+    match result {
+        Err(it) if seems_made && it.code() == Some(ErrorCode::ClusterAuthorizationFailed) => Ok(()),
+        result => hinted(result),
+    }
 }
 
 fn is_confirmed(question: &str) -> anyhow::Result<bool> {

@@ -12,7 +12,6 @@ use super::records::{Batches, ReadLimits, Records};
 use super::{Partition, Role, Standing};
 use crate::epochs::{EPOCH_GIVEN_TWICE, EpochEnd, FetchPosition, check_leader_epoch, divergence};
 use crate::leader::{FollowerFetch, FollowerProgress, LeaderState};
-use crate::options::Session;
 use crate::throttle::Side;
 use crate::waiters::Interest;
 use ottla_log::{
@@ -268,9 +267,8 @@ impl Partition {
         reader: &Reader,
         limits: ReadLimits,
     ) -> Result<Option<FetchedPartition>, ErrorCode> {
-        // Followers go on without a controller, or that time would count as their lag (rule `outage`).
         let is_follower = matches!(reader, Reader::Follower { .. });
-        if !is_follower || self.node.host.session() == Session::Ended {
+        if !is_follower || !self.node.serves_followers() {
             self.check_live()?;
         }
         if wanted.topic_id != TopicId::ZERO && wanted.topic_id != self.topic_id {

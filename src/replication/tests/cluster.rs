@@ -196,6 +196,7 @@ fn configured_min_isr(topic: &Topic) -> Option<usize> {
 pub(super) struct NodeWorld {
     settings: TopicConfig,
     pub(super) session: Mutex<Session>,
+    pub(super) is_stopping: Mutex<bool>,
     /// In bytes a second.
     replication_rate: AtomicU64,
     moving_rate: AtomicU64,
@@ -223,6 +224,10 @@ impl ReplicaHost for NodeWorld {
 
     fn is_live(&self) -> bool {
         self.session() == Session::Live
+    }
+
+    fn is_stopping(&self) -> bool {
+        *self.is_stopping.lock()
     }
 
     fn session(&self) -> Session {
@@ -378,6 +383,7 @@ impl Cluster {
         let world = Arc::new(NodeWorld {
             settings: self.settings.clone(),
             session: Mutex::new(Session::Live),
+            is_stopping: Mutex::new(false),
             began_without_metadata: self.gives_metadata_up,
             replication_rate: AtomicU64::new(1),
             moving_rate: AtomicU64::new(u64::MAX),

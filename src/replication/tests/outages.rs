@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cluster::{Cluster, FUTURE, POLLING, eventually, orders, settings};
-use crate::{Isolation, ListOffset, ListOffsetCaller, ReplicaOptions, Session};
-use ottla_metadata::AccessRecord;
-use ottla_metadata::{BrokerRegistration, Cause, MetadataRecord, features};
+use super::reading::{consumer, wanted};
+use crate::{FetchSpec, Isolation, ListOffset, ListOffsetCaller, ReplicaOptions, Session};
+use ottla_metadata::{AccessRecord, BrokerRegistration, Cause, MetadataRecord, Token, features};
 use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use ottla_topic_config::TopicConfig;
-use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
+use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs};
 
 const NOT_LEADER: ErrorCode = ErrorCode::NotLeaderOrFollower;
 
@@ -107,10 +107,13 @@ async fn rule_outage_replica_outside_the_isr_counts_only_with_unclean_elections(
     }
 }
 
-#[tokio::test]
-async fn rule_outage_broker_stops_until_it_has_the_acls_that_another_has() {
-    let cluster = outage(settings(1)).await;
-    cluster.withhold_from(1);
+async fn follower_fetch_error(cluster: &Cluster) -> ErrorCode {
+    let replicas = &cluster.node(1).replicas;
+    let replica = replicas.image().broker(NodeId(2)).map(|it| (it.node_id, it.broker_epoch));
+    replicas.fetch(FetchSpec { replica, ..consumer(wanted(0), Duration::ZERO) }).await[0].error
+}
+
+fn acl(is_there: bool) -> MetadataRecord {
     let acl = Acl {
         resource_type: ResourceType::Topic,
         name: "orders".into(),
@@ -118,14 +121,64 @@ async fn rule_outage_broker_stops_until_it_has_the_acls_that_another_has() {
         principal: "User:ada".into(),
         host: "*".into(),
         operation: Operation::All,
-        permission: Permission::Deny,
+        permission: Permission::Allow,
     };
-    cluster.controller.record(MetadataRecord::Access(AccessRecord::Acl { acl, is_there: true }));
+    MetadataRecord::Access(AccessRecord::Acl { acl, is_there })
+}
+
+fn token(expires_at: Option<TimestampMs>) -> MetadataRecord {
+    let token = expires_at.map(|expires_at| Token {
+        owner: "User:ada".into(),
+        requester: "User:ada".into(),
+        renewers: Vec::new(),
+        issued_at: TimestampMs(0),
+        expires_at,
+        ends_at: FUTURE,
+    });
+    MetadataRecord::Access(AccessRecord::Token { id: "id".into(), token })
+}
+
+#[tokio::test]
+async fn rule_outage_broker_stops_until_it_has_the_acls_and_tokens_that_another_has() {
+    let cluster = outage(settings(1)).await;
+    for change in
+        [acl(true), acl(false), token(Some(FUTURE)), token(Some(TimestampMs(1))), token(None)]
+    {
+        cluster.withhold_from(1);
+        cluster.controller.record(change);
+        cluster.publish();
+        assert_eq!(cluster.produce(1, 1, 1).await, Err(NOT_LEADER));
+        assert!(cluster.node(1).replicas.is_cut_off());
+        assert_eq!(follower_fetch_error(&cluster).await, NOT_LEADER);
+        cluster.withhold_no_more();
+        until_acknowledged(&cluster, 1).await;
+    }
+}
+
+#[tokio::test]
+async fn rule_revocation_minority_serves_only_while_nothing_can_be_revoked() {
+    let mut cluster = outage(settings(1)).await;
+    cluster.change(Some(1), &[1]);
+    for node in [2, 3] {
+        cluster.kill(node).await;
+        cluster.fence(node);
+    }
     cluster.publish();
-    assert_eq!(cluster.produce(1, 1, 1).await, Err(NOT_LEADER));
-    assert!(cluster.node(1).replicas.is_cut_off());
-    cluster.withhold_no_more();
     until_acknowledged(&cluster, 1).await;
+    assert_eq!(follower_fetch_error(&cluster).await, ErrorCode::None);
+    cluster.controller.record(token(Some(FUTURE)));
+    cluster.publish();
+    until_stopped(&cluster).await;
+    assert_eq!(follower_fetch_error(&cluster).await, NOT_LEADER);
+    let reason = cluster.node(1).replicas.reason_to_stop().unwrap();
+    assert!(reason.ends_with("most of the 3 registered brokers"), "{reason}");
+}
+
+#[tokio::test]
+async fn rule_revocation_broker_in_a_controlled_shutdown_confirms_nothing() {
+    let cluster = outage(settings(1)).await;
+    *cluster.node(3).world.is_stopping.lock() = true;
+    assert_eq!(cluster.produce(1, 1, 1).await, Err(NOT_LEADER));
 }
 
 #[tokio::test]

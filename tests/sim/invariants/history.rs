@@ -26,7 +26,7 @@ const OVERLAP: Duration = Duration::from_millis(150);
 const LONGEST_SESSION: Duration = Duration::from_secs(10);
 
 /// The time for which the replicas' confirmations count, on a slow clock.
-const CONFIRMED: Duration = Duration::from_millis(2_100);
+pub const CONFIRMED: Duration = Duration::from_millis(2_100);
 
 /// The longest time until all replicas have a record, where nothing fails.
 const PROMPT: Duration = Duration::from_millis(250);

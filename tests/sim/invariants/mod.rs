@@ -34,7 +34,7 @@ use crate::options::Options;
 use crate::world::machine::Machine;
 use fencings::Fencings;
 use full_disk::FullDisk;
-pub use history::CommittedBatch;
+pub use history::{CONFIRMED, CommittedBatch};
 use history::{History, Moment};
 use metadata::Metadata;
 use processes::Processes;

@@ -2,9 +2,11 @@
 //!
 //! - [`plan`]: what happens
 //! - [`prober`]: a client that keeps asking all replicas, whoever leads
+//! - [`revoker`]: an administrator who takes access away meanwhile
 
 pub mod plan;
 mod prober;
+mod revoker;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,8 +19,9 @@ use turmoil::Sim;
 
 use crate::workload::Surroundings;
 use crate::world::machine::Machine;
-use plan::{Course, OUTAGE, OutagePlan, PAIRS};
+use plan::{Course, OutagePlan, PAIRS, START};
 use prober::{Probe, Served};
+use revoker::Revocations;
 
 const MACHINE: &str = "o0";
 
@@ -30,6 +33,7 @@ pub struct QuorumOutage {
     around: Surroundings,
     until: Duration,
     served: Arc<Mutex<Vec<Served>>>,
+    revocations: Revocations,
     /// By partition.
     latest_epochs: BTreeMap<i32, LeaderEpoch>,
     /// Since when a node without a lease takes itself for the leader although a later one has begun; by partition and node.
@@ -47,14 +51,17 @@ impl QuorumOutage {
         around.trace.note("run", format_args!("{plan:?}"));
         let (served, around) =
             (Arc::default(), Surroundings { machine: MACHINE.to_owned(), ..around.clone() });
-        sim.client(MACHINE, prober::run(around.clone(), plan, until, Arc::clone(&served)));
-        let probes =
-            (0..around.nodes).flat_map(|index| Probe::ALL.map(|it| ((index, it), OUTAGE.start)));
+        let revocations = Revocations::default();
+        let probing = prober::run(around.clone(), plan, until, Arc::clone(&served));
+        let revoking = revocations.clone().run(around.clone(), plan);
+        sim.client(MACHINE, async { futures::future::join(probing, revoking).await.0 });
+        let probes = (0..around.nodes).flat_map(|index| Probe::ALL.map(|it| ((index, it), START)));
         let (latest_epochs, deposed_since) = Default::default();
         QuorumOutage {
             plan,
             until,
             served,
+            revocations,
             latest_epochs,
             deposed_since,
             last_served: probes.collect(),
@@ -63,13 +70,14 @@ impl QuorumOutage {
     }
 
     /// # Errors
-    /// A deposed leader has answered, or a calm outage has cost something.
+    /// A deposed leader has answered, a broker serves by revoked ACLs, or a calm outage has cost something.
     pub fn look(
         &mut self,
         machines: &[Arc<Machine>],
         newest: Option<&Arc<Image>>,
     ) -> Result<(), String> {
         let now = self.around.trace.now();
+        self.revocations.check(machines, now)?;
         for index in 0..self.around.nodes {
             self.look_at_leaders(index, machines, now);
         }
@@ -80,11 +88,11 @@ impl QuorumOutage {
                     "n{node} has served {probe:?} of {sent:?} for {PAIRS}-{partition}, which another leads since {since:?}"
                 ));
             }
-            self.last_served.insert((partition, probe), now.max(OUTAGE.start));
+            self.last_served.insert((partition, probe), now.max(START));
         }
-        match newest.filter(|_| {
-            self.plan.course == Course::Calm && (OUTAGE.start..self.until).contains(&now)
-        }) {
+        match newest
+            .filter(|_| self.plan.course == Course::Calm && (START..self.until).contains(&now))
+        {
             Some(image) => self.check_calm(image, now),
             None => Ok(()),
         }

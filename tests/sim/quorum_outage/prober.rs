@@ -14,7 +14,7 @@ use ottla_replication::ListOffset;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use super::plan::{OUTAGE, OutagePlan, PAIRS};
+use super::plan::{OutagePlan, PAIRS, START};
 use crate::checker::history::{Acks, Value};
 use crate::client::Client;
 use crate::workload::produce::{self, Batch};
@@ -70,7 +70,7 @@ pub async fn run(
     };
     // Under other faults the topic may come late, or never.
     let _ = tokio::time::timeout(until, admin::insist_on(&around, &topic)).await;
-    tokio::time::sleep(OUTAGE.start.saturating_sub(around.trace.now() + PAUSE)).await;
+    tokio::time::sleep(START.saturating_sub(around.trace.now() + PAUSE)).await;
     let replicas =
         (0..around.nodes).flat_map(|partition| pair(partition).map(|node| (partition, node)));
     let (around, served) = (&around, &served);

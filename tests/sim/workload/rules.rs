@@ -26,10 +26,10 @@ const HOSTS: [&str; 3] = [Acl::ANY, "192.168.0.0/16", "10.0.0.0/0"];
 const PAUSE_MS: u64 = 60;
 
 /// A rule that nobody may use a group, and the broker that has acknowledged it.
-struct Held {
-    group: String,
-    host: &'static str,
-    broker: HostPort,
+pub struct Held {
+    pub group: String,
+    pub host: &'static str,
+    pub broker: HostPort,
 }
 
 /// Makes, tries and removes rules until `until`.
@@ -81,7 +81,7 @@ async fn check(around: &Surroundings, client: &mut Client, rule: &Held) -> turmo
     Ok(())
 }
 
-async fn is_made(client: &mut Client, rule: &Held) -> bool {
+pub async fn is_made(client: &mut Client, rule: &Held) -> bool {
     let creation = AclCreation {
         resource_type: ResourceType::Group.code(),
         resource_name: rule.group.as_str().into(),

@@ -22,6 +22,24 @@ pub(super) const BUGS: &[Bug] = &[
         )],
     },
     Bug {
+        name: "minority-serves-by-old-acls",
+        breaks: "half of the brokers serve on although the others can revoke access (rule `revocation`)",
+        edits: &[(
+            "src/replication/confirmations.rs",
+            "confirming * 2 <",
+            "confirming * 2 + usize::from(PLANTED) <",
+        )],
+    },
+    Bug {
+        name: "revocation-succeeds-too-early",
+        breaks: "a change of ACLs succeeds although most brokers lack it (rule `revocation`)",
+        edits: &[(
+            "src/controller/revocations.rs",
+            "image.brokers.len() / 2 {",
+            "image.brokers.len() / 2 + usize::from(PLANTED) {",
+        )],
+    },
+    Bug {
         name: "old-confirmation-answers",
         breaks: "a confirmation from before a request counts for it (rule `outage`)",
         edits: &[(

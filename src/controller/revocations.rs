@@ -1,0 +1,98 @@
+//! A change of ACLs, users or tokens succeeds only once no majority of the brokers lacks it. Such a majority could go on
+//! serving behind a cut (rule `revocation`).
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+
+use crate::handle::Controller;
+use crate::machine::{AlterAccess, Command, ControllerRefusal};
+use crate::raft::network::MemberNetwork;
+use ottla_metadata::features::knows_confirm_leadership;
+use ottla_metadata::{AccessRecord, BrokerRegistration};
+use ottla_security::NOT_ENFORCED;
+use ottla_types::{ErrorCode, ExponentialBackoff, NodeId, Offset};
+
+/// Most brokers apply an entry within a millisecond of the controller.
+const BACKOFF: ExponentialBackoff = ExponentialBackoff::from_millis(1, 200);
+
+/// The time limit for one request to a broker.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// True if the command can take access away. An Allow can, with `allow.everyone.if.no.acl.found`.
+pub(super) fn may_revoke(command: &Command) -> bool {
+    let Command::AlterAccess(change) = command else { return false };
+    match change {
+        AlterAccess::CreateAcls(_)
+        | AlterAccess::DeleteAcls(_)
+        | AlterAccess::ChangeToken { .. } => true,
+        AlterAccess::Set { records, .. } => {
+            records.iter().any(|it| matches!(it, AccessRecord::Scram { .. }))
+        }
+        AlterAccess::Notices(_) | AlterAccess::CreateToken(_) => false,
+    }
+}
+
+impl Controller {
+    /// Waits until the brokers that lack this node's present metadata are too few to serve by themselves.
+    pub(super) async fn await_enforcement(&self, wait: Duration) -> Result<(), ControllerRefusal> {
+        let image = self.metadata.image();
+        let others = image.brokers.values().filter(|it| it.node_id != self.itself.node_id);
+        let mut lacking: BTreeSet<NodeId> =
+            others.filter(|it| may_serve_without_session(it)).map(|it| it.node_id).collect();
+        let (sender, mut applied) = mpsc::channel(1);
+        for (id, member) in self.peers.members.all() {
+            if lacking.contains(&member.node_id) {
+                // A task ends its last request: a connection with many abandoned ones counts as dead.
+                let network = self.raft_network.to(id, &member);
+                self.spawn(report_applied(member.node_id, network, image.offset(), sender.clone()));
+            }
+        }
+        let enough = async {
+            while lacking.len() > image.brokers.len() / 2 {
+                lacking.remove(&applied.recv().await?);
+            }
+            Some(())
+        };
+        timeout(wait, enough).await.ok().flatten().ok_or_else(|| not_enforced(&lacking))
+    }
+}
+
+/// False for a broker of 0.3.0, and after a controlled shutdown.
+fn may_serve_without_session(broker: &BrokerRegistration) -> bool {
+    knows_confirm_leadership(&broker.features) && !(broker.fenced && broker.in_controlled_shutdown)
+}
+
+/// Sends `node` once it has applied `offset`. Ends earlier if nobody waits for that.
+async fn report_applied(
+    node: NodeId,
+    network: MemberNetwork,
+    offset: Offset,
+    applied: mpsc::Sender<NodeId>,
+) {
+    let mut backoff = BACKOFF;
+    while !applied.is_closed() {
+        if let Ok(Some(marks)) = network.marks(REQUEST_TIMEOUT).await
+            && marks.applied.is_some_and(|it| it.log_id.index >= offset.0.unsigned_abs())
+        {
+            // Enough others may have come first.
+            let _ = applied.send(node).await;
+            return;
+        }
+        sleep(backoff.next_pause()).await;
+    }
+}
+
+fn not_enforced(lacking: &BTreeSet<NodeId>) -> ControllerRefusal {
+    ottla_types::reached!("controller: most brokers lack a change of access");
+    let brokers: Vec<String> = lacking.iter().map(NodeId::to_string).collect();
+    let message = format!(
+        "{NOT_ENFORCED} (node.id {}). If they run, they may still allow the old access. Reconnect or \
+         start them, or stop and unregister them",
+        brokers.join(", ")
+    );
+    tracing::warn!("{message}");
+    ControllerRefusal::new(ErrorCode::RequestTimedOut, message)
+}

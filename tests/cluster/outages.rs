@@ -1,0 +1,96 @@
+//! Brokers that have no controller, and a controller that lacks most brokers (rules `outage` and `revocation`).
+
+use std::time::Duration;
+
+use rdkafka::consumer::{BaseConsumer, Consumer};
+
+use crate::harness::{Cluster, eventually, ottla_command};
+
+const AUTHORIZER: &str = "allow.everyone.if.no.acl.found=true\n\
+    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n";
+
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Returns three brokers, of which only the first is a controller.
+fn with_one_controller(extra: &str) -> Cluster {
+    let mut cluster = Cluster::start(1, extra);
+    cluster.add_broker(extra);
+    cluster.add_broker(extra);
+    cluster.await_brokers(3);
+    cluster
+}
+
+/// Runs a tool against one node. Returns its output, or its error.
+fn run_at(cluster: &Cluster, node: i32, line: &str) -> Result<String, String> {
+    let server = ["--bootstrap-server", &cluster.node(node).server()];
+    let output = ottla_command().args(line.split(' ')).args(server).output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+}
+
+#[test]
+fn change_of_access_fails_while_most_brokers_may_serve_without_it() {
+    let mut cluster = with_one_controller(AUTHORIZER);
+    let deny = "acls --add --deny-principal User:ada --operation Read --topic t";
+    let changes = [
+        deny,
+        "acls --remove --force --topic u",
+        "configs --alter --user ada --add-config SCRAM-SHA-256=[password=new]",
+    ];
+    cluster.kill(2);
+    cluster.kill(3);
+    cluster.await_brokers(1);
+    for change in changes {
+        let error = run_at(&cluster, 1, change).unwrap_err();
+        assert!(error.contains("most brokers have not received it (node.id 2, 3)"), "{error}");
+    }
+    assert!(run_at(&cluster, 1, "acls --list").unwrap().contains("User:ada"));
+    run_at(&cluster, 1, deny)
+        .expect_err("a repetition changes nothing, and is not enforced either");
+    run_at(&cluster, 1, "configs --alter --user ada --add-config producer_byte_rate=1").unwrap();
+
+    cluster.spawn(2);
+    eventually("one more broker to be enough", || run_at(&cluster, 1, deny).ok());
+    cluster.await_brokers(2);
+    cluster.terminate(2);
+    for change in changes {
+        eventually("a controlled shutdown to count too", || run_at(&cluster, 1, change).ok());
+    }
+}
+
+#[test]
+fn with_an_authorizer_only_a_majority_of_brokers_serves_without_a_controller() {
+    let mut cluster = with_one_controller(AUTHORIZER);
+    run_at(&cluster, 1, "topics --create --topic t --replica-assignment 2").unwrap();
+    let offsets = |cluster: &Cluster| client_of(cluster, 2).fetch_watermarks("t", 0, TIMEOUT);
+    eventually("a leader", || offsets(&cluster).ok());
+    cluster.kill(1);
+    let error = run_at(&cluster, 2, "topics --create --topic u").unwrap_err();
+    assert!(error.contains("This needs a controller"), "{error}");
+    eventually("two of three to serve", || offsets(&cluster).ok());
+    // A firewall that rejects connections looks the same.
+    cluster.kill(3);
+    until_left_out(&cluster, 2);
+    offsets(&cluster).unwrap_err();
+}
+
+#[test]
+fn broker_that_is_cut_off_sends_its_clients_to_the_others() {
+    let cluster = with_one_controller("");
+    run_at(&cluster, 1, "topics --create --topic t --replica-assignment 2:3:1").unwrap();
+    cluster.await_in_sync("t", 3);
+    cluster.pause(1);
+    cluster.pause(3);
+    until_left_out(&cluster, 2);
+}
+
+fn until_left_out(cluster: &Cluster, leader: i32) {
+    eventually("the leader to leave itself out of Metadata", || {
+        let metadata = client_of(cluster, leader).fetch_metadata(Some("t"), TIMEOUT).ok()?;
+        metadata.brokers().iter().all(|it| it.id() != leader).then_some(())
+    });
+}
+
+fn client_of(cluster: &Cluster, node: i32) -> BaseConsumer {
+    cluster.client().set("bootstrap.servers", cluster.node(node).server()).create().unwrap()
+}

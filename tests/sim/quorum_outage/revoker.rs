@@ -1,0 +1,71 @@
+//! An administrator who adds a Deny through each node during the outage. A session after one has succeeded, no broker
+//! without a session may serve unless it has that ACL.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_net::HostPort;
+use ottla_security::acl::Acl;
+use ottla_types::TopicPartition;
+use parking_lot::Mutex;
+
+use super::plan::{OutagePlan, PAIRS, START};
+use crate::invariants::CONFIRMED;
+use crate::workload::Surroundings;
+use crate::workload::rules::{Held, is_made};
+use crate::world::machine::Machine;
+
+const PAUSE: Duration = Duration::from_millis(300);
+
+/// The groups that were denied, each with the time of the response.
+#[derive(Clone, Default)]
+pub struct Revocations(Arc<Mutex<Vec<(String, Duration)>>>);
+
+impl Revocations {
+    pub async fn run(self, around: Surroundings, plan: OutagePlan) {
+        if plan.changes_acls {
+            let nodes = (1..=around.nodes).map(|node| self.revoke_at(node, &around, plan.end));
+            futures::future::join_all(nodes).await;
+        }
+    }
+
+    async fn revoke_at(&self, node: i32, around: &Surroundings, until: Duration) {
+        let (group, broker) = (format!("revoked-{node}"), HostPort::new(format!("n{node}"), 9092));
+        let (rule, mut client) = (Held { group, host: Acl::ANY, broker }, around.client("revoker"));
+        // At different times, so that some come after a late cut.
+        let first = START + PAUSE * node.unsigned_abs().pow(2);
+        tokio::time::sleep(first.saturating_sub(around.trace.now())).await;
+        while around.trace.now() < until {
+            if is_made(&mut client, &rule).await {
+                around.trace.note("revoker", format_args!("n{node} has denied {}", rule.group));
+                return self.0.lock().push((rule.group, around.trace.now()));
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    pub fn check(&self, machines: &[Arc<Machine>], now: Duration) -> Result<(), String> {
+        for (group, at) in self.0.lock().iter().filter(|(_, at)| now > *at + CONFIRMED) {
+            if let Some(machine) =
+                machines.iter().find(|it| serves_without(it, group) == Some(true))
+            {
+                return Err(format!(
+                    "n{} serves without the ACL that denies {group} since {at:?}",
+                    machine.id
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Looks at the partition that prefers this node as its leader.
+fn serves_without(machine: &Machine, group: &str) -> Option<bool> {
+    let server = machine.server()?;
+    let replicas = server.replicas().filter(|it| !it.is_live())?;
+    let replica = replicas.partition(&TopicPartition::new(PAIRS, machine.id - 1)).ok()?;
+    Some(
+        replica.check_live().is_ok()
+            && replicas.image().access.acls.iter().all(|it| it.name != group),
+    )
+}
