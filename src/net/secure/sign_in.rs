@@ -125,7 +125,12 @@ async fn exchange(
 ) -> io::Result<Option<Duration>> {
     let mechanism = credential.mechanism();
     let request = SaslHandshakeRequest { mechanism: mechanism.name().into() };
-    let handshake = connection.call(&request).await?;
+    let handshake = connection.call(&request).await.map_err(|error| match error.kind() {
+        kind @ io::ErrorKind::UnexpectedEof => {
+            io::Error::new(kind, "it closed the connection before SASL: does its listener use TLS?")
+        }
+        _ => error,
+    })?;
     if handshake.error_code != 0 {
         if handshake.mechanisms.is_empty() {
             return Err(denied(
