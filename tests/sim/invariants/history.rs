@@ -312,7 +312,9 @@ impl History {
         self.began_at.entry(epoch).or_insert(moment.now);
         let Some((_, began)) = self.began_at.range(epoch..).nth(1) else { return Ok(()) };
         let has_session = moment.server.replicas().is_some_and(|it| it.is_live());
-        if moment.now > *began + CONFIRMED && !has_session && partition.check_live().is_ok() {
+        // A paused process answers nothing, and its clock stands still until it goes on.
+        let is_late = moment.now > *began + CONFIRMED && !moment.is_paused;
+        if is_late && !has_session && partition.check_live().is_ok() {
             return Err(format!(
                 "is served in {epoch} without a session, and another leads since {began:?}"
             ));

@@ -61,7 +61,8 @@ impl Revocations {
 
 /// Looks at the partition that prefers this node as its leader.
 fn serves_without(machine: &Machine, group: &str) -> Option<bool> {
-    let server = machine.server()?;
+    // A paused process answers nothing, and its clock stands still until it goes on.
+    let server = machine.server().filter(|_| !machine.pause.is_on())?;
     let replicas = server.replicas().filter(|it| !it.is_live())?;
     let replica = replicas.partition(&TopicPartition::new(PAIRS, machine.id - 1)).ok()?;
     Some(
