@@ -36,6 +36,10 @@ def consume(user: str) -> str:
     return f"ottla console-consumer --topic orders --group billing --from-beginning --max-messages 1 --command-config {user}.properties"
 
 
+def basic_authentication(user: str, password: str) -> dict[str, str]:
+    return {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
+
+
 def secured_node(here: Machines) -> None:
     make_certificates(here)
     here.configure(1, SECURED_NODE)
@@ -52,7 +56,7 @@ def secured_node(here: Machines) -> None:
 
 def acls(here: Machines) -> None:
     here.run(produce("ada"), REFUSED, code=1)
-    here.run(PAGE.line("ottla acls --add --allow-principal User:ada"))
+    here.run(PAGE.line("ottla acls --add --allow-principal User:ada --producer"))
     here.run(PAGE.line("ottla acls --add --allow-principal User:bob"))
     here.run(PAGE.line("ottla acls --explain"), "may not Write", code=1)
     here.run(PAGE.line("ottla acls --add --deny-principal"))
@@ -63,6 +67,16 @@ def acls(here: Machines) -> None:
     here.run_until(PAGE.line("ottla timeline"), "User:bob")
     here.run(PAGE.line("ottla configs --alter --user ada"))
     here.run_until("ottla configs --describe --user ada", "producer_byte_rate=1048576")
+
+
+def console_for_a_team(here: Machines) -> None:
+    def topics() -> str:
+        return here.get(1, "/api/v1/topics", basic_authentication("ada", "ada-secret"))[1]
+
+    here.run("ottla topics --create --topic shop.carts")
+    assert "orders" in topics() and "shop.carts" not in topics()
+    here.run(PAGE.line("ottla acls --add --allow-principal User:ada --operation All"))
+    until("the team's topic", lambda: "shop.carts" in topics())
 
 
 def delegation_tokens(here: Machines) -> None:
@@ -78,7 +92,7 @@ def delegation_tokens(here: Machines) -> None:
 
 def scraping(here: Machines) -> None:
     user, password = re.search(r"username: (\S+), password: (\S+) ", METRICS.text).groups()
-    credentials = {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
+    credentials = basic_authentication(user, password)
     assert here.get(1, "/metrics")[0] == 401 and here.get(1, "/readyz")[0] == 200
     here.run(METRICS.line("ottla configs"))
     until("a user without the permission to be refused", lambda: here.get(1, "/metrics", credentials)[0] == 403)
@@ -135,7 +149,7 @@ def securing_a_running_cluster(here: Machines) -> None:
     here.run(produce("bob"))
 
     # What the page warns of.
-    for_ada = PAGE.line("ottla acls --add --allow-principal User:ada")
+    for_ada = PAGE.line("ottla acls --add --allow-principal User:ada --producer")
     here.run(for_ada)
     here.run_until(produce("bob"), REFUSED, code=1)
     here.run(produce("bob", "other"))
@@ -166,11 +180,15 @@ def rotating_the_inter_broker_password(here: Machines) -> None:
 
 
 follow(
-    [secured_node, acls, delegation_tokens, scraping, plain, jaas_file, client_certificates],
+    [secured_node, acls, console_for_a_team, delegation_tokens, scraping, plain, jaas_file, client_certificates],
     [securing_a_running_cluster, rotating_the_inter_broker_password],
 )
 PAGE.assert_all_followed(
     # These take an issuer of tokens. The tests of src/net/secure have one.
     "sasl.mechanism=OAUTHBEARER", "sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.", "sasl.oauthbearer.",
+    # This takes brokers that are no controllers. tests/cluster/outages.rs has them.
+    "The change is stored",
+    # The text of a link to another page.
+    "ottla dlq --group",
 )
 METRICS.assert_all_followed()
