@@ -252,7 +252,8 @@ impl Admission {
         let request =
             PeerRequest::Join(JoinRequest { directory_id, node: self.itself.clone(), voter });
         let mut leader = None;
-        for round in 0_u32.. {
+        let mut explained = self.peers.presence.age();
+        loop {
             if self.leads() {
                 return Ok(());
             }
@@ -280,7 +281,9 @@ impl Admission {
                     Err(error) => explanations.push(error.to_string()),
                 }
             }
-            if round % EXPLAIN_EVERY == EXPLAIN_EVERY - 1 {
+            // Behind a firewall that drops packets a round takes seconds.
+            if self.peers.presence.age() - explained >= JOIN_PAUSE * EXPLAIN_EVERY {
+                explained = self.peers.presence.age();
                 let why = explanations.join("; ");
                 let members = Arc::clone(&self.raft.metrics().borrow().membership_config);
                 match members.membership().get_node(&directory_id) {
@@ -290,7 +293,6 @@ impl Admission {
             }
             tokio::time::sleep(JOIN_PAUSE).await;
         }
-        Ok(())
     }
 
     /// Sends the request to join, unless the leader's cluster only has the id of this broker's. With a

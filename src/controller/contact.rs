@@ -39,6 +39,13 @@ pub struct LostContact {
     pub is_dialled: bool,
 }
 
+/// What the log has said about a loss of contact.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct LoggedLoss {
+    since: Monotonic,
+    is_dns: bool,
+}
+
 impl fmt::Display for LostContact {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (seconds, why) = (self.age.as_secs_f64(), self.reason());
@@ -95,15 +102,17 @@ impl LostContact {
         (!silent.is_empty()).then(|| format!("Silent: {}", silent.join(", ")))
     }
 
+    fn is_dns(&self) -> bool {
+        self.silent().any(|(it, _)| it.failure.as_ref().is_some_and(|it| it.starts_with(LOOKUP_OF)))
+    }
+
     /// Names the voters that are missing, and the remedy.
     fn missing(&self) -> String {
         let new = self.voters.iter().filter(|it| it.has_new_disk);
         let mut sentences: Vec<String> = new
             .map(|it| format!("Node {} runs on a new disk, which has no vote", it.node_id))
             .collect();
-        let is_dns = self
-            .silent()
-            .any(|(it, _)| it.failure.as_ref().is_some_and(|it| it.starts_with(LOOKUP_OF)));
+        let is_dns = self.is_dns();
         let cause = if is_dns { "DNS" } else { "the network to them" };
         sentences
             .extend(self.silent_voters().map(|it| format!("{it}. Start them, or repair {cause}")));
@@ -224,19 +233,20 @@ impl Controller {
         (!voters.is_empty()).then_some(LostContact { age, voters, itself, is_dialled })
     }
 
-    /// Tells the log once when contact is lost, and when it is back.
-    pub(super) fn watch_contact(&self, was_lost: &mut Option<Monotonic>) {
-        match (self.lost_contact(), &was_lost) {
-            (Some(lost), None) => {
-                *was_lost = Some(Monotonic(self.clock.monotonic().0.saturating_sub(lost.age)));
+    /// Tells the log when contact is lost, when DNS turns out to be the cause, and when it is back.
+    pub(super) fn watch_contact(&self, logged: &mut Option<LoggedLoss>) {
+        match (self.lost_contact(), *logged) {
+            (Some(lost), known) if known.is_none_or(|it| lost.is_dns() && !it.is_dns) => {
+                let since = Monotonic(self.clock.monotonic().0.saturating_sub(lost.age));
+                *logged = Some(LoggedLoss { since, is_dns: lost.is_dns() });
                 tracing::warn!("{lost}. Meanwhile no leader, ISR or topic can change");
             }
-            (None, Some(since)) => {
-                let lasted = self.clock.monotonic().since(*since).as_secs_f64();
+            (None, Some(LoggedLoss { since, .. })) => {
+                let lasted = self.clock.monotonic().since(since).as_secs_f64();
                 tracing::info!("an active controller is heard again, after {lasted:.1} s");
-                *was_lost = None;
+                *logged = None;
             }
-            (Some(_), Some(_)) | (None, None) => {}
+            (Some(_), _) | (None, None) => {}
         }
     }
 

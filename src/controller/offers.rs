@@ -26,8 +26,8 @@ const MOST_IN_USE: usize = 12;
 /// A controller that starts does not wait long for the brokers.
 const BACKOFF: ExponentialBackoff = ExponentialBackoff::from_millis(10, 200);
 
-/// The failures in a row after which the log says why. A controller that restarts causes fewer.
-const EXPLAIN_AFTER: u32 = 20;
+/// The log says why once all attempts have failed for this long. A controller that restarts takes less.
+const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
 
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
 
@@ -110,13 +110,17 @@ async fn offer(
     explains: bool,
 ) {
     let (mut failures, mut tasks, mut in_use) = (0_u32, JoinSet::new(), VecDeque::new());
+    let mut explain_at = None;
     loop {
+        if failures == 0 {
+            explain_at = explains.then(|| peers.presence.age() + EXPLAIN_AFTER);
+        }
         let (mut stream, met) =
             match connect(&peers, &target, &peers.hello(Kind::Reverse, None)).await {
                 Ok((stream, met, _)) => (stream, met),
                 Err(error) => {
                     failures = failures.saturating_add(1);
-                    if explains && failures == EXPLAIN_AFTER {
+                    if explain_at.take_if(|at| *at <= peers.presence.age()).is_some() {
                         tracing::warn!("a controller cannot send this broker metadata: {error}");
                     }
                     sleep(BACKOFF.pause_after(failures)).await;

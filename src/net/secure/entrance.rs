@@ -98,7 +98,7 @@ fn explain(error: &io::Error) -> String {
         }
         // Python's asyncio sends no alert.
         None if error.kind() == io::ErrorKind::UnexpectedEof => {
-            "it left before TLS was set up: does it trust this node's certificate?".to_owned()
+            "it left before TLS was set up: did it time out, or does it not trust this node's certificate?".to_owned()
         }
         _ => format!("TLS failed: {error}"),
     }
