@@ -177,7 +177,8 @@ impl Cluster {
             timeout_ms: self.request_timeout_ms(),
         };
         self.call_any(&request, "the election", |response| {
-            ClientFailure::check(response.error_code, None)?;
+            let cause = "none has responded in time: 'ottla health' says why";
+            ClientFailure::check_bare(response.error_code, cause)?;
             let results = response.replica_election_results.iter().flat_map(|topic| {
                 topic.partition_result.iter().map(|partition| {
                     let name = TopicPartition::new(&*topic.topic, partition.partition_id);

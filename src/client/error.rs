@@ -80,6 +80,14 @@ impl ClientFailure {
         }
     }
 
+    /// As [`Self::check`], for a response of the controller that has no field for a message. A timeout
+    /// gets one that names its likely `cause`, and is not retried.
+    pub(crate) fn check_bare(code: i16, cause: &str) -> Result<(), ClientFailure> {
+        let is_timeout = code == ErrorCode::RequestTimedOut.code();
+        let message = is_timeout.then(|| format!("{NEEDS_CONTROLLER}, and {cause}"));
+        Self::check(code, message.as_deref())
+    }
+
     /// The error code from the broker, if that is the reason.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {

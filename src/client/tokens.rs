@@ -15,6 +15,10 @@ use ottla_types::TimestampMs;
 
 const WHAT: &str = "the delegation tokens";
 
+/// A retry would not find a token that was removed, and so hide that brokers may still accept it.
+const MAYBE_STORED: &str = "none has confirmed it in time. The change may be stored, but brokers that are cut off may \
+    still accept the token: see 'ottla health', and the active controller's log for their ids";
+
 /// A delegation token with its password.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KnownToken {
@@ -80,7 +84,7 @@ impl Cluster {
         let hmac = password.to_vec().into();
         let request = RenewDelegationTokenRequest { hmac, renew_period_ms: lasts_ms };
         self.call_any(&request, WHAT, |response| {
-            ClientFailure::check(response.error_code, None)?;
+            ClientFailure::check_bare(response.error_code, MAYBE_STORED)?;
             Ok(TimestampMs(response.expiry_timestamp_ms))
         })
         .await
@@ -96,7 +100,7 @@ impl Cluster {
         let hmac = password.to_vec().into();
         let request = ExpireDelegationTokenRequest { hmac, expiry_time_period_ms: lasts_ms };
         self.call_any(&request, WHAT, |response| {
-            ClientFailure::check(response.error_code, None)?;
+            ClientFailure::check_bare(response.error_code, MAYBE_STORED)?;
             Ok(TimestampMs(response.expiry_timestamp_ms))
         })
         .await

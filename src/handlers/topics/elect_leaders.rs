@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::dispatch::{Call, Handler, Outcome};
 use crate::refusals::code_and_message;
-use ottla_controller::machine::{Command, ElectedLeader, ElectionType, Reply};
+use ottla_controller::machine::{Command, ControllerRefusal, ElectedLeader, ElectionType, Reply};
 use ottla_node::controller_link::{ControllerLink, timeout};
 use ottla_protocol::messages::elect_leaders::{
     ElectLeadersRequest, ElectLeadersResponse, PartitionResult, ReplicaElectionResult,
@@ -40,7 +40,7 @@ impl Handler for ElectLeaders {
             let command = Command::ElectLeaders { election, partitions };
             match self.link.submit(command, &context, wait).await {
                 Ok(Reply::ElectedLeaders(results)) => response(results),
-                Ok(Reply::Refused(refused)) => refusal(&request, refused.code),
+                Ok(Reply::Refused(refused)) => refusal(&request, refused),
                 Ok(_) => refusal(&request, ErrorCode::UnknownServerError),
                 Err(error) => refusal(&request, error),
             }
@@ -49,11 +49,15 @@ impl Handler for ElectLeaders {
 }
 
 /// Refuses a whole request. Version 0 has errors only for partitions.
-pub fn refusal(request: &ElectLeadersRequest, error: ErrorCode) -> ElectLeadersResponse {
+pub fn refusal(
+    request: &ElectLeadersRequest,
+    refusal: impl Into<ControllerRefusal>,
+) -> ElectLeadersResponse {
+    let (error_code, error_message) = code_and_message(Err(refusal.into()));
     let partition = |index: &i32| PartitionResult {
         partition_id: *index,
-        error_code: error.code(),
-        error_message: Some(error.message().into()),
+        error_code,
+        error_message: error_message.clone(),
     };
     let topics = request.topic_partitions.iter().flatten();
     let results = topics.map(|topic| ReplicaElectionResult {
@@ -61,7 +65,7 @@ pub fn refusal(request: &ElectLeadersRequest, error: ErrorCode) -> ElectLeadersR
         partition_result: topic.partitions.iter().map(partition).collect(),
     });
     ElectLeadersResponse {
-        error_code: error.code(),
+        error_code,
         replica_election_results: results.collect(),
         ..Default::default()
     }
