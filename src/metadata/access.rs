@@ -121,11 +121,18 @@ impl Access {
         acls.chain(credentials).chain(quotas).chain(tokens)
     }
 
-    /// Tells two brokers whether they have the same ACLs, users and tokens. No secret goes into it, but each password's salt.
+    /// True if there are SCRAM users or delegation tokens.
+    #[must_use]
+    pub fn has_logins(&self) -> bool {
+        !self.credentials.is_empty() || !self.tokens.is_empty()
+    }
+
+    /// Tells two brokers whether they have the same ACLs, users and tokens. A client may keep the salt for a new password.
     #[must_use]
     pub fn checksum(&self) -> u32 {
         let acls = self.acls.iter().map(|acl| format!("{acl:?}"));
-        let users = self.credentials.iter().map(|(user, it)| format!("{user:?} {:?}", it.salt));
+        let users =
+            self.credentials.iter().map(|(user, it)| format!("{user:?} {:?}", it.stored_key));
         let tokens = self.tokens.iter().map(|(id, it)| format!("{id} {}", it.expires_at.0));
         acls.chain(users)
             .chain(tokens)

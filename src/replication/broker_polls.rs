@@ -13,7 +13,7 @@ use super::confirmations::{Confirmation, LedPartitions};
 use super::options::Session;
 use super::replicas::Replicas;
 use ottla_metadata::features::knows_confirm_leadership;
-use ottla_metadata::{Access, BrokerRegistration, Image};
+use ottla_metadata::{BrokerRegistration, Image};
 use ottla_net::client::{ClientError, ClientOptions, Connection};
 use ottla_protocol::own::confirm_leadership::{
     ConfirmLeadershipRequest, ConfirmLeadershipResponse, LedPartition,
@@ -168,9 +168,7 @@ impl Replicas {
 
     /// The other brokers that the controller counts when it revokes access; none if there is nothing to revoke.
     fn brokers_of_revocations(&self, image: &Image) -> Vec<NodeId> {
-        let Access { credentials, tokens, .. } = &*image.access;
-        let is_secured =
-            self.context.host.has_authorizer() || !credentials.is_empty() || !tokens.is_empty();
+        let is_secured = self.context.host.has_authorizer() || image.access.has_logins();
         image.brokers.keys().copied().filter(|it| is_secured && *it != self.node_id()).collect()
     }
 

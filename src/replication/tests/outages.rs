@@ -8,6 +8,7 @@ use super::reading::{consumer, wanted};
 use crate::{FetchSpec, Isolation, ListOffset, ListOffsetCaller, ReplicaOptions, Session};
 use ottla_metadata::{AccessRecord, BrokerRegistration, Cause, MetadataRecord, Token, features};
 use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use ottla_security::sasl::{Mechanism, ScramCredential};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs};
 
@@ -138,12 +139,23 @@ fn token(expires_at: Option<TimestampMs>) -> MetadataRecord {
     MetadataRecord::Access(AccessRecord::Token { id: "id".into(), token })
 }
 
+/// Some tools use one salt for all passwords.
+fn password(key: u8) -> MetadataRecord {
+    let credential = ScramCredential {
+        salt: vec![0],
+        stored_key: vec![key],
+        server_key: vec![key],
+        iterations: 4096,
+    };
+    let (user, mechanism) = ("ada".into(), Mechanism::ScramSha256);
+    MetadataRecord::Access(AccessRecord::Scram { user, mechanism, credential: Some(credential) })
+}
+
 #[tokio::test]
-async fn rule_outage_broker_stops_until_it_has_the_acls_and_tokens_that_another_has() {
+async fn rule_outage_broker_stops_until_it_has_the_acls_passwords_and_tokens_that_another_has() {
     let cluster = outage(settings(1)).await;
-    for change in
-        [acl(true), acl(false), token(Some(FUTURE)), token(Some(TimestampMs(1))), token(None)]
-    {
+    let tokens = [Some(FUTURE), Some(TimestampMs(1)), None].map(token);
+    for change in [acl(true), acl(false), password(1), password(2)].into_iter().chain(tokens) {
         cluster.withhold_from(1);
         cluster.controller.record(change);
         cluster.publish();
