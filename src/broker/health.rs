@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ottla_config::BrokerConfig;
+use crate::start::this_broker::reason_to_require_quorum;
+use ottla_config::{BrokerConfig, LiveConfig};
 use ottla_controller::Controller;
 use ottla_controller::lifecycle::{BrokerLifecycle, BrokerState};
 use ottla_log::LogDirectory;
@@ -101,12 +102,12 @@ pub(super) struct BrokerProbe {
     pub caught_up: watch::Receiver<bool>,
     pub directories: Vec<Arc<LogDirectory>>,
     pub tiering: Option<Arc<Tiering>>,
-    pub is_quorum_required: bool,
+    pub live: LiveConfig,
 }
 
 impl BrokerProbe {
     /// A broker that still serves stays ready in trouble that all share: else load balancers would lead nowhere.
-    fn state(&self, lost: Option<String>) -> (HealthState, String) {
+    fn state(&self, controller: &Controller, lost: Option<String>) -> (HealthState, String) {
         let Self { lifecycle, replicas, .. } = self;
         let is_live = lifecycle.is_live();
         let is_unreachable = lifecycle.is_unreachable();
@@ -131,10 +132,12 @@ impl BrokerProbe {
                     ),
                 )
             }
-            (HealthState::Fenced, reason) if self.is_quorum_required && !is_unreachable => (
-                HealthState::Fenced,
-                format!("{reason}; with ottla.quorum.required=true it serves nothing meanwhile"),
-            ),
+            (HealthState::Fenced, reason)
+                if !is_unreachable
+                    && let Some(why) = reason_to_require_quorum(&self.live, controller) =>
+            {
+                (HealthState::Fenced, format!("{reason}; {why} it serves nothing meanwhile"))
+            }
             other => other,
         }
     }
@@ -196,7 +199,7 @@ impl HealthProbe {
         let roles = roles(self.broker.is_some(), self.is_controller);
         let lost = self.controller.reason_without_leader();
         let (state, reason) = match &self.broker {
-            Some(broker) => broker.state(lost),
+            Some(broker) => broker.state(&self.controller, lost),
             None => {
                 let has_applied = self.controller.metadata().image().offset() >= Offset(0);
                 controller_state(self.controller.active_controller(), lost, has_applied)

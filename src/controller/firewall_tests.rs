@@ -79,6 +79,29 @@ async fn controllers_dial_a_broker_if_either_side_runs_the_last_release() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rule_revocation_voter_counts_as_old_until_it_is_met_with_a_new_release() {
+    let mut cluster = with_pure_broker();
+    cluster.builds.insert(2, Build { newest: 7, ..Build::this() });
+    cluster.start_all().await;
+    cluster.bring_up(4).await;
+    let finds = async |cluster: &Cluster, expected: [Option<NodeId>; 2]| {
+        let broker = cluster.controller(4);
+        let found = || [false, true].map(|is_strict| broker.old_voter(is_strict));
+        eventually(&format!("the old voters {expected:?}"), || found() == expected).await;
+    };
+    finds(&cluster, [Some(NodeId(2)); 2]).await;
+    for node in [2, 4] {
+        cluster.kill(node).await;
+    }
+    cluster.start(4).await;
+    finds(&cluster, [None, Some(NodeId(2))]).await;
+    cluster.builds.clear();
+    cluster.start(2).await;
+    finds(&cluster, [None; 2]).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn broker_behind_a_firewall_relays_a_controllers_metadata_request_but_no_fetch() {
     let mut cluster = with_pure_broker();
     cluster.switch.wall(4);

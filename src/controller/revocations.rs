@@ -1,19 +1,22 @@
 //! A change of ACLs, users or tokens succeeds only once no majority of the brokers lacks it. Such a majority could go on
-//! serving behind a cut (rule `revocation`).
+//! serving behind a cut (rule `revocation`). A node that is to authorize a change of metadata catches up first.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use openraft::LogIdOptionExt;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use crate::handle::Controller;
 use crate::machine::{AlterAccess, Command, ControllerRefusal};
+use crate::peer::build::REVERSE_CONNECTIONS;
 use crate::raft::network::MemberNetwork;
+use crate::raft::types::{MemberNode, Metrics};
 use ottla_metadata::features::knows_confirm_leadership;
 use ottla_metadata::{AccessRecord, BrokerRegistration};
 use ottla_security::NOT_ENFORCED;
-use ottla_types::{ErrorCode, ExponentialBackoff, NodeId, Offset};
+use ottla_types::{DirectoryId, ErrorCode, ExponentialBackoff, NodeId, Offset};
 
 /// Most brokers apply an entry within a millisecond of the controller.
 const BACKOFF: ExponentialBackoff = ExponentialBackoff::from_millis(1, 200);
@@ -36,6 +39,30 @@ pub(super) fn may_revoke(command: &Command) -> bool {
 }
 
 impl Controller {
+    /// Waits until this node has all metadata that was committed before the call. False if that takes longer than `wait`.
+    pub async fn catch_up(&self, wait: Duration) -> bool {
+        let caught_up = async {
+            let quorum = self.describe_quorum(self.clock.monotonic().plus(wait)).await.ok()?;
+            let end = quorum.high_watermark.0.unsigned_abs();
+            let has_all = |it: &Metrics| it.last_applied.next_index() >= end;
+            self.raft.metrics().wait_for(has_all).await.ok().map(drop)
+        };
+        timeout(wait, caught_up).await.is_ok_and(|it| it.is_some())
+    }
+
+    /// Returns a voter that ran 0.3.0 or earlier when this node last met it. Such a controller relies on brokers to
+    /// stop with their sessions. With `is_strict`, also one whose release is unknown.
+    pub fn old_voter(&self, is_strict: bool) -> Option<NodeId> {
+        let image = self.metadata.image();
+        let is_old = |(id, voter): &(DirectoryId, MemberNode)| {
+            let met = self.peers.builds.met(*id).map(|it| it.newest < REVERSE_CONNECTIONS);
+            let registered =
+                || Some(!knows_confirm_leadership(&image.broker(voter.node_id)?.features));
+            met.or_else(registered).unwrap_or(is_strict)
+        };
+        self.peers.members.voters().into_iter().find(is_old).map(|(_, voter)| voter.node_id)
+    }
+
     /// Waits until the brokers that lack this node's present metadata are too few to serve by themselves.
     pub(super) async fn await_enforcement(&self, wait: Duration) -> Result<(), ControllerRefusal> {
         let image = self.metadata.image();

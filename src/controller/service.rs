@@ -17,6 +17,7 @@ use crate::peer::message::{
 };
 use crate::peer::presence::{PeerSession, Taken};
 use crate::peer::{Build, Kind, PeerService, Welcome, serve_peer};
+use crate::quorum_info::QuorumInfo;
 use crate::raft::appending::append_entries;
 use crate::raft::types::{MemberNode, Metrics};
 use crate::revocations;
@@ -260,9 +261,15 @@ impl Controller {
                 self.confirm_as_controller(&requested).await.ok_or(ErrorCode::NotController),
             ),
             PeerRequest::DescribeQuorum => PeerResponse::DescribeQuorum(
-                self.is_active().then(|| self.quorum()).ok_or(ErrorCode::NotController),
+                self.quorum_as_controller().await.ok_or(ErrorCode::NotController),
             ),
         }
+    }
+
+    /// Nodes catch up to its high watermark, so a controller that may be deposed must not answer.
+    async fn quorum_as_controller(&self) -> Option<QuorumInfo> {
+        let (came, term) = (self.clock.monotonic(), self.active_term()?);
+        self.lease.was_certain_at(term, came).await.then(|| self.quorum())
     }
 
     /// Returns a broker's last registration, if this node is the active controller.

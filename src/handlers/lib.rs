@@ -26,11 +26,13 @@
 //! - `leadership`: holds back responses that only the present leader or coordinator may give
 //! - `ends`: the ends of partitions, for lags
 //! - `election_wait`: responses that wait for the next leader
+//! - `acl_wait`: requests that change metadata wait for the current ACLs
 //! - `takeover_wait`: requests that wait while this broker takes over as their coordinator
 //! - [`leaders`], `operations`, `refusals`: fields that several responses have
 //! - [`service`]: the service behind a listener
 
 mod access;
+mod acl_wait;
 pub mod cluster;
 pub mod configuration;
 pub mod dispatch;
@@ -116,7 +118,9 @@ impl Parts {
     }
 
     /// Adds ApiVersions, which lists the rows in the order of their API keys.
-    fn service(&self, mut rows: Vec<DispatchRow>) -> KafkaService {
+    fn service(&self, rows: Vec<DispatchRow>) -> KafkaService {
+        let mut rows: Vec<_> =
+            rows.into_iter().map(|row| acl_wait::with_current_acls(row, &self.link)).collect();
         let kafkas = rows.iter().filter(|row| !row.api.is_ottlas_own());
         let mut served: Vec<_> = kafkas.map(|row| (row.api, row.advertised.clone())).collect();
         served.push((ApiKey::ApiVersions, ApiVersionsRequest::VERSIONS));

@@ -472,6 +472,7 @@ pub fn context(
         listener,
         principal: Arc::from(ANONYMOUS),
         is_delegated: false,
+        has_old_acls: false,
         client_id: None,
         client_software: Arc::new(OnceLock::new()),
         requester: Arc::default(),

@@ -28,6 +28,8 @@ pub struct RequestContext {
     pub principal: Arc<str>,
     /// True if the client acts for the principal by a delegation token, or as a node.
     pub is_delegated: bool,
+    /// True if this node could not get the current ACLs for this request. It may then change no metadata.
+    pub has_old_acls: bool,
     /// The client id in the request's header.
     pub client_id: Option<String>,
     /// The client's software, once an ApiVersions request has named it.

@@ -118,6 +118,7 @@ impl BrokerConnections {
             listener: self.listener.as_str().into(),
             principal: "User:ANONYMOUS".into(),
             is_delegated: false,
+            has_old_acls: false,
             client_id: Some(self.client_id.clone()),
             client_software: Arc::default(),
             requester: Arc::default(),

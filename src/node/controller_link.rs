@@ -61,6 +61,9 @@ impl ControllerLink {
         context: &RequestContext,
         wait: Duration,
     ) -> Result<Reply, ErrorCode> {
+        if let Err(refusal) = self.check_acls(context) {
+            return Ok(Reply::Refused(refusal));
+        }
         let origin = Submitter {
             principal: context.principal.to_string(),
             client_id: context.client_id.clone(),
@@ -68,15 +71,9 @@ impl ControllerLink {
             listener: context.listener.to_string(),
             deadline: self.clock.monotonic().plus(wait),
         };
-        let lasting_outage = async {
-            while self.lost_quorum().is_none_or(|lost| lost.age < LONGEST_OUTAGE) {
-                tokio::time::sleep(LOOK_AGAIN).await;
-            }
-            Err(ErrorCode::RequestTimedOut)
-        };
         let result = tokio::select! {
             biased;
-            result = lasting_outage => result,
+            () = self.lasting_outage() => Err(ErrorCode::RequestTimedOut),
             result = self.controller.submit(command, origin) => result,
         };
         result.or_else(|code| {
@@ -93,6 +90,33 @@ impl ControllerLink {
         self.controller.submit(command, Submitter::internal(self.now().plus(wait))).await
     }
 
+    /// Waits until this node has all metadata that was committed before the call. False if it gives up.
+    pub async fn catch_up(&self) -> bool {
+        tokio::select! {
+            biased;
+            () = self.lasting_outage() => false,
+            is_current = self.controller.catch_up(LONGEST_OUTAGE) => is_current,
+        }
+    }
+
+    fn check_acls(&self, context: &RequestContext) -> Result<(), ControllerRefusal> {
+        if !context.has_old_acls {
+            return Ok(());
+        }
+        let reason = match self.controller.lost_contact() {
+            Some(lost) => lost.to_string(),
+            None => "this node has not got the current ACLs from one in time".to_owned(),
+        };
+        let message = format!("{NEEDS_CONTROLLER}, and {reason}");
+        Err(ControllerRefusal::new(ErrorCode::RequestTimedOut, message))
+    }
+
+    async fn lasting_outage(&self) {
+        while self.lost_quorum().is_none_or(|lost| lost.age < LONGEST_OUTAGE) {
+            tokio::time::sleep(LOOK_AGAIN).await;
+        }
+    }
+
     fn lost_quorum(&self) -> Option<LostContact> {
         self.controller.lost_contact().filter(LostContact::lacks_majority)
     }
@@ -104,8 +128,10 @@ impl ControllerLink {
     pub async fn change_quorum(
         &self,
         change: QuorumChange,
+        context: &RequestContext,
         wait: Duration,
     ) -> Result<(), ControllerRefusal> {
+        self.check_acls(context)?;
         self.controller.change_quorum(change, self.clock.monotonic().plus(wait)).await
     }
 

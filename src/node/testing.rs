@@ -118,6 +118,7 @@ pub fn context() -> Arc<RequestContext> {
         listener: "PLAINTEXT".into(),
         principal: "User:ANONYMOUS".into(),
         is_delegated: false,
+        has_old_acls: false,
         client_id: None,
         client_software: Arc::default(),
         requester: Arc::default(),

@@ -217,7 +217,7 @@ impl Cluster {
         Cluster::start_program_on(program, &vec![Host::local(); 3], 1, extra)
     }
 
-    fn start_program_on(
+    pub fn start_program_on(
         program: &Path,
         hosts: &[Host],
         directories: usize,

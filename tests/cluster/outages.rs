@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use rdkafka::consumer::{BaseConsumer, Consumer};
 
-use crate::harness::{Cluster, eventually, ottla_command};
+use crate::harness::{Cluster, Host, OTTLA, eventually, ottla_command};
+use crate::upgrade::released;
 
 const AUTHORIZER: &str = "allow.everyone.if.no.acl.found=true\n\
     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n";
@@ -72,6 +73,44 @@ fn with_an_authorizer_only_a_majority_of_brokers_serves_without_a_controller() {
     cluster.kill(3);
     until_left_out(&cluster, 2);
     offsets(&cluster).unwrap_err();
+}
+
+#[test]
+fn changes_without_a_controller_are_refused_with_the_reason_and_not_made_later() {
+    let mut cluster = with_one_controller(AUTHORIZER);
+    cluster.kill(1);
+    for change in [
+        "topics --create --topic t",
+        "leader-election --election-type preferred --all-topic-partitions",
+    ] {
+        let error = run_at(&cluster, 2, change).unwrap_err();
+        assert!(error.contains("This needs a controller"), "{error}");
+    }
+    cluster.spawn(1);
+    eventually("the same change to succeed now", || {
+        run_at(&cluster, 2, "topics --create --topic t").ok()
+    });
+}
+
+#[test]
+fn brokers_stop_with_their_sessions_until_the_controller_has_its_upgrade() {
+    let mut cluster = Cluster::start_program_on(&released(), &[Host::local()], 1, "");
+    cluster.nodes[0].program = OTTLA.into();
+    cluster.add_broker("");
+    cluster.await_brokers(2);
+    run_at(&cluster, 1, "topics --create --topic t --replica-assignment 2").unwrap();
+    let offsets = |cluster: &Cluster| client_of(cluster, 2).fetch_watermarks("t", 0, TIMEOUT);
+    eventually("a leader", || offsets(&cluster).ok());
+    cluster.kill(1);
+    eventually("the leader to stop", || offsets(&cluster).err());
+    offsets(&cluster).unwrap_err();
+
+    cluster.spawn(1);
+    cluster.await_brokers(2);
+    eventually("the leader to be back", || offsets(&cluster).ok());
+    cluster.kill(1);
+    run_at(&cluster, 2, "topics --create --topic u").expect_err("the session ends meanwhile");
+    eventually("the leader to go on", || offsets(&cluster).ok());
 }
 
 #[test]

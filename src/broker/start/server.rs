@@ -394,7 +394,7 @@ impl Server {
                 caught_up: broker.caught_up.clone(),
                 directories: self.directories.data.clone(),
                 tiering: broker.remote.tiering.clone(),
-                is_quorum_required: self.config.is_quorum_required,
+                live: self.live.clone(),
             }),
         }
     }

@@ -70,7 +70,10 @@ impl ReplicaHost for ThisBroker {
         match self.lifecycle.session_age() {
             Some(age) if age <= timeout / 3 => Session::Live,
             Some(age) if age <= timeout => Session::Overdue,
-            Some(_) if !self.live.current().is_quorum_required && !self.is_stopping() => {
+            Some(_)
+                if !self.is_stopping()
+                    && reason_to_require_quorum(&self.live, &self.controller).is_none() =>
+            {
                 Session::Expired
             }
             Some(_) | None => Session::Ended,
@@ -82,7 +85,7 @@ impl ReplicaHost for ThisBroker {
     }
 
     fn has_authorizer(&self) -> bool {
-        self.live.current().security.access.is_some()
+        has_authorizer(&self.live)
     }
 
     fn session_timeout(&self) -> Duration {
@@ -112,6 +115,23 @@ impl ReplicaHost for ThisBroker {
     fn may_answer(&self) -> bool {
         self.is_live() && self.lifecycle.may_answer(self.lifecycle.now()) == Some(true)
     }
+}
+
+/// Says why this broker stops with its session, if it does (rule `outage`).
+pub(crate) fn reason_to_require_quorum(
+    live: &LiveConfig,
+    controller: &Controller,
+) -> Option<String> {
+    if live.current().is_quorum_required {
+        return Some("with ottla.quorum.required=true".to_owned());
+    }
+    let is_secured = has_authorizer(live) || controller.metadata().image().access.has_logins();
+    let voter = controller.old_voter(is_secured)?;
+    Some(format!("as controller {voter} may run Ottla 0.3.0 or earlier,"))
+}
+
+fn has_authorizer(live: &LiveConfig) -> bool {
+    live.current().security.access.is_some()
 }
 
 /// Overrules the settings with which an internal topic would lose state that is still needed. They cannot be

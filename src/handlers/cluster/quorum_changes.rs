@@ -14,6 +14,7 @@ use crate::refusals::code_and_message;
 use ottla_controller::QuorumChange;
 use ottla_controller::machine::ControllerRefusal;
 use ottla_metadata::MetadataSource;
+use ottla_net::server::RequestContext;
 use ottla_node::controller_link::{ControllerLink, timeout};
 use ottla_protocol::codec::Str;
 use ottla_protocol::messages::add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse};
@@ -42,6 +43,7 @@ impl QuorumChanges {
         &self,
         cluster_id: Option<&Str>,
         change: QuorumChange,
+        context: &RequestContext,
         max_wait: Duration,
     ) -> Result<(), ControllerRefusal> {
         let image = self.metadata.image();
@@ -51,7 +53,7 @@ impl QuorumChanges {
             let message = format!("this is cluster {ours}, not {}", &**requested);
             return Err(ControllerRefusal::new(ErrorCode::InconsistentClusterId, message));
         }
-        self.link.change_quorum(change, max_wait).await
+        self.link.change_quorum(change, context, max_wait).await
     }
 }
 
@@ -72,7 +74,8 @@ impl Handler for AddRaftVoter {
             };
             // The client waits for the answer no longer than this.
             let max_wait = timeout(request.timeout_ms).min(CONTROLLER_TIMEOUT) * 4 / 5;
-            let made = self.0.make(request.cluster_id.as_ref(), change, max_wait).await;
+            let made =
+                self.0.make(request.cluster_id.as_ref(), change, &call.context, max_wait).await;
             let (error_code, error_message) = code_and_message(made);
             AddRaftVoterResponse { throttle_time_ms: 0, error_code, error_message }
         })
@@ -94,7 +97,10 @@ impl Handler for RemoveRaftVoter {
                 node_id: NodeId(request.voter_id),
                 directory_id: DirectoryId(request.voter_directory_id),
             };
-            let made = self.0.make(request.cluster_id.as_ref(), change, CONTROLLER_TIMEOUT).await;
+            let made = self
+                .0
+                .make(request.cluster_id.as_ref(), change, &call.context, CONTROLLER_TIMEOUT)
+                .await;
             let (error_code, error_message) = code_and_message(made);
             RemoveRaftVoterResponse { throttle_time_ms: 0, error_code, error_message }
         })
@@ -112,7 +118,7 @@ impl Handler for UnregisterController {
     ) -> Outcome<UnregisterControllerResponse> {
         Outcome::later(async move {
             let change = QuorumChange::Forget { node_id: NodeId(call.request.controller_id) };
-            let made = self.0.make(None, change, STOPPED).await;
+            let made = self.0.make(None, change, &call.context, STOPPED).await;
             // It still runs, and clients would go on asking after a timeout.
             let made = made.map_err(|refusal| match refusal.code {
                 ErrorCode::RequestTimedOut => {

@@ -41,7 +41,9 @@ impl Handler for UnregisterBroker {
                     // The quorum need not wait for it any more. It is refused for a node that is a
                     // controller too, or still runs.
                     let forget = QuorumChange::Forget { node_id };
-                    if let Err(refusal) = self.link.change_quorum(forget, STOPPED).await {
+                    if let Err(refusal) =
+                        self.link.change_quorum(forget, &call.context, STOPPED).await
+                    {
                         tracing::debug!("node {node_id} stays in the quorum: {refusal}");
                     }
                     Ok(())

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::timeout;
 
 use crate::topics::create_topics::new_topic;
 use crate::topics::guards::may_create_topic;
@@ -117,6 +118,13 @@ impl InternalTopics {
             let failure = self.attempts.lock().failure(group)?;
             let is_missing = topics.iter().any(|topic| *topic.name == *failure.topic);
             return is_missing.then_some(failure.detail);
+        }
+        // The ACLs may be old (rule `revocation`). A later heartbeat tries again.
+        if let Some(rights) = rights
+            && (timeout(CREATION_WAIT, self.link.catch_up()).await != Ok(true)
+                || unauthorized(topics, &rights.current()).is_some())
+        {
+            return None;
         }
         let refused = self.submit(group, first_request(topics), context).await;
         self.note(group, not_created(&refused))

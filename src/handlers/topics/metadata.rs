@@ -101,7 +101,10 @@ impl Metadata {
         let image = self.metadata.image();
         let mut missing = missing_topics(&image, &call.request, call.version);
         self.auto_create.leave_out_deleted(&image, &mut missing);
-        let creates = !missing.is_empty() && self.auto_create.is_enabled();
+        // Without a session the ACLs may be old (rule `revocation`).
+        let creates = !missing.is_empty()
+            && self.auto_create.is_enabled()
+            && (call.rights.is_none() || self.replicas.is_live());
         if !creates && !self.awaits_election(&call) {
             return Outcome::Now(self.response_now(&call));
         }

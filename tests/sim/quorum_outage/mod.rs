@@ -54,7 +54,7 @@ impl QuorumOutage {
         let revocations = Revocations::default();
         let probing = prober::run(around.clone(), plan, until, Arc::clone(&served));
         let revoking = revocations.clone().run(around.clone(), plan);
-        sim.client(MACHINE, async { futures::future::join(probing, revoking).await.0 });
+        sim.client(MACHINE, async { futures::future::try_join(probing, revoking).await.map(drop) });
         let probes = (0..around.nodes).flat_map(|index| Probe::ALL.map(|it| ((index, it), START)));
         let (latest_epochs, deposed_since) = Default::default();
         QuorumOutage {

@@ -1,15 +1,20 @@
 //! An administrator who adds a Deny through each node during the outage. A session after one has succeeded, no broker
-//! without a session may serve unless it has that ACL.
+//! without a session may serve unless it has that ACL, and none may change the denied group's config when the cut heals.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::{join, try_join_all};
 use ottla_net::HostPort;
+use ottla_protocol::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
 use ottla_security::acl::Acl;
 use ottla_types::TopicPartition;
 use parking_lot::Mutex;
 
 use super::plan::{OutagePlan, PAIRS, START};
+use crate::client::Client;
 use crate::invariants::CONFIRMED;
 use crate::workload::Surroundings;
 use crate::workload::rules::{Held, is_made};
@@ -22,15 +27,34 @@ const PAUSE: Duration = Duration::from_millis(300);
 pub struct Revocations(Arc<Mutex<Vec<(String, Duration)>>>);
 
 impl Revocations {
-    pub async fn run(self, around: Surroundings, plan: OutagePlan) {
-        if plan.changes_acls {
-            let nodes = (1..=around.nodes).map(|node| self.revoke_at(node, &around, plan.end));
-            futures::future::join_all(nodes).await;
+    pub async fn run(self, around: Surroundings, plan: OutagePlan) -> turmoil::Result {
+        let nodes = (1..=around.nodes).filter(|_| plan.changes_acls).map(|node| {
+            let (revoking, trying) =
+                (self.revoke_at(node, &around, plan.end), self.try_at(node, &around, plan.end));
+            async { join(revoking, trying).await.1 }
+        });
+        try_join_all(nodes).await.map(drop)
+    }
+
+    /// Keeps asking that node for what the first revocation forbids. The last request waits there as the outage ends.
+    async fn try_at(&self, node: i32, around: &Surroundings, until: Duration) -> turmoil::Result {
+        let mut client = around.client("denied");
+        while around.trace.now() < until {
+            let first = self.0.lock().first().cloned();
+            if let Some((group, _)) = first.filter(|(_, at)| around.trace.now() > *at + CONFIRMED)
+                && is_altered(&mut client, &address(node), &group).await
+            {
+                return Err(
+                    format!("n{node} has changed the config of {group} by a revoked ACL").into()
+                );
+            }
+            tokio::time::sleep(PAUSE).await;
         }
+        Ok(())
     }
 
     async fn revoke_at(&self, node: i32, around: &Surroundings, until: Duration) {
-        let (group, broker) = (format!("revoked-{node}"), HostPort::new(format!("n{node}"), 9092));
+        let (group, broker) = (format!("revoked-{node}"), address(node));
         let (rule, mut client) = (Held { group, host: Acl::ANY, broker }, around.client("revoker"));
         // At different times, so that some come after a late cut.
         let first = START + PAUSE * node.unsigned_abs().pow(2);
@@ -57,6 +81,29 @@ impl Revocations {
         }
         Ok(())
     }
+}
+
+fn address(node: i32) -> HostPort {
+    HostPort::new(format!("n{node}"), 9092)
+}
+
+async fn is_altered(client: &mut Client, broker: &HostPort, group: &str) -> bool {
+    const GROUP: i8 = 32;
+    const DELETE: i8 = 1;
+    let config = AlterableConfig {
+        name: "consumer.session.timeout.ms".into(),
+        config_operation: DELETE,
+        value: None,
+    };
+    let resource = AlterConfigsResource {
+        resource_type: GROUP,
+        resource_name: group.into(),
+        configs: vec![config],
+    };
+    let request =
+        IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
+    let response = client.ask(broker, &request).await;
+    response.is_ok_and(|it| it.responses.iter().all(|it| it.error_code == 0))
 }
 
 /// Looks at the partition that prefers this node as its leader.

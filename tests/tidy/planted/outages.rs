@@ -40,6 +40,15 @@ pub(super) const BUGS: &[Bug] = &[
         )],
     },
     Bug {
+        name: "old-acls-allow-a-change",
+        breaks: "a broker that is cut off allows a change by a revoked ACL, and delivers it later (rule `revocation`)",
+        edits: &[(
+            "src/handlers/acl_wait.rs",
+            "if !link.catch_up()",
+            "if !PLANTED && !link.catch_up()",
+        )],
+    },
+    Bug {
         name: "old-confirmation-answers",
         breaks: "a confirmation from before a request counts for it (rule `outage`)",
         edits: &[(
