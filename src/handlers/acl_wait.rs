@@ -12,7 +12,7 @@ use ottla_net::server::RequestContext;
 use ottla_node::controller_link::ControllerLink;
 use ottla_protocol::ApiKey;
 
-/// Metadata requests must not wait. Without a session they create no topic instead.
+/// Metadata and StreamsGroupHeartbeat wait only where they create a topic.
 const CHANGING_METADATA: [ApiKey; 20] = [
     ApiKey::AddRaftVoter,
     ApiKey::AlterClientQuotas,

@@ -21,6 +21,7 @@ use crate::dispatch::{Call, Handler, Outcome};
 use crate::election_wait::once_elected_after;
 use crate::large::{Describe, Turn, keep_first};
 use crate::operations::{CLUSTER_OPERATIONS, NOT_REQUESTED, TOPIC_OPERATIONS};
+use crate::topics::guards::may_create_topic;
 use ottla_controller::Controller;
 use ottla_metadata::topic_name::is_unlisted;
 use ottla_metadata::{BrokerRegistration, Image, MetadataSource, Partition, Topic};
@@ -101,7 +102,7 @@ impl Metadata {
         let image = self.metadata.image();
         let mut missing = missing_topics(&image, &call.request, call.version);
         self.auto_create.leave_out_deleted(&image, &mut missing);
-        // Without a session the ACLs may be old (rule `revocation`).
+        // Without a session the wait for the current ACLs would be in vain.
         let creates = !missing.is_empty()
             && self.auto_create.is_enabled()
             && (call.rights.is_none() || self.replicas.is_live());
@@ -111,6 +112,12 @@ impl Metadata {
         Outcome::in_turn(async move {
             if creates {
                 let wait = CREATION_WAIT.saturating_sub(queued).max(MIN_CREATION_WAIT);
+                // A cut may have begun within the session (rule `revocation`).
+                if let Some(rights) = &call.rights {
+                    let (is_current, rights) =
+                        (self.controller.catch_up(wait).await, rights.current());
+                    missing.retain(|topic| is_current && may_create_topic(&rights, topic));
+                }
                 self.auto_create.create(&missing, &call.context, wait).await;
             }
             once_elected_after(queued, &*self.metadata, || self.awaits_election(&call)).await;
