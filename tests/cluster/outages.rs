@@ -103,6 +103,10 @@ fn brokers_stop_with_their_sessions_until_the_controller_has_its_upgrade() {
     eventually("a leader", || offsets(&cluster).ok());
     cluster.kill(1);
     eventually("the leader to stop", || offsets(&cluster).err());
+    let reason = "as controller 1 may run Ottla 0.3.0 or earlier, it serves nothing";
+    eventually("its log to say why", || {
+        cluster.node(2).log_output().contains(reason).then_some(())
+    });
     offsets(&cluster).unwrap_err();
 
     cluster.spawn(1);

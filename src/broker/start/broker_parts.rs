@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 use crate::health::watch_catching_up;
 use crate::metrics::Rebalances;
 use crate::start::remote_storage::RemoteParts;
-use crate::start::this_broker::{IsrLink, ThisBroker};
+use crate::start::this_broker::{IsrLink, ThisBroker, log_required_quorum};
 use ottla_config::{BrokerConfig, LiveConfig};
 use ottla_controller::Controller;
 use ottla_controller::lifecycle::{BrokerLifecycle, LifecycleOptions};
@@ -421,6 +421,11 @@ impl BrokerParts<'_> {
         };
         tasks.spawn(filling.run());
         let live = LiveConfig::clone(live);
+        tasks.spawn(log_required_quorum(
+            live.clone(),
+            Arc::clone(lifecycle),
+            Arc::clone(controller),
+        ));
         tasks.spawn(housekeeping::run(
             Arc::clone(replicas),
             Arc::clone(&seams.clock),

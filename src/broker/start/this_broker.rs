@@ -130,6 +130,28 @@ pub(crate) fn reason_to_require_quorum(
     Some(format!("as controller {voter} may run Ottla 0.3.0 or earlier,"))
 }
 
+/// Tells the log that reason each time that the session expires. Runs until the node stops.
+pub(crate) async fn log_required_quorum(
+    live: LiveConfig,
+    lifecycle: Arc<BrokerLifecycle>,
+    controller: Arc<Controller>,
+) {
+    let (timeout, mut was_expired) = (lifecycle.session_timeout(), false);
+    loop {
+        tokio::time::sleep(timeout / 2).await;
+        let is_expired = lifecycle.session_age().is_some_and(|age| age > timeout);
+        if is_expired
+            && !was_expired
+            && let Some(why) = reason_to_require_quorum(&live, &controller)
+        {
+            tracing::warn!(
+                "this broker's session has expired; {why} it serves nothing without a controller"
+            );
+        }
+        was_expired = is_expired;
+    }
+}
+
 fn has_authorizer(live: &LiveConfig) -> bool {
     live.current().security.access.is_some()
 }
