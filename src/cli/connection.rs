@@ -98,6 +98,11 @@ pub struct NodesArgs {
 }
 
 impl NodesArgs {
+    /// True if the command line names brokers or controllers.
+    pub(crate) fn names_nodes(&self) -> bool {
+        self.connection.bootstrap_server.is_some() || self.bootstrap_controller.is_some()
+    }
+
     /// Returns whom to trust by the properties, for a connection by TLS without a sign-in.
     pub fn tls(&self) -> anyhow::Result<ClientSecurity> {
         let properties = self.config_file.properties()?;

@@ -107,6 +107,8 @@ fn health_without_an_address_finds_the_ottla_dev_of_the_folder() {
     eventually("a node that is ready", || {
         health(folder.path(), &[]).status.success().then_some(())
     });
+    let misled = health(folder.path(), &["--bootstrap-server", "127.0.0.1:1"]).stderr;
+    assert!(String::from_utf8_lossy(&misled).contains("--url names another node"));
     let elsewhere = folder.path().join("ottla-data/broker-1");
     assert!(health(&elsewhere, &["--data-dir", ".."]).status.success());
     let wrong = complaint(&health(&elsewhere, &["--data-dir", "."]));

@@ -49,6 +49,11 @@ pub(super) async fn run(args: HealthArgs) -> anyhow::Result<ExitCode> {
     let (url, of_dev) = find_node(&args)?;
     let source = of_dev.map_or("--url".to_owned(), |it| it.display().to_string());
     let node = parse_address(&url).map_err(|why| anyhow!("{source}: {why}"))?;
+    if args.nodes.names_nodes() && args.url.is_none() {
+        eprintln!(
+            "Asking {node}: --url names another node. A bootstrap address counts only with --security"
+        );
+    }
     let silent = || match of_dev {
         Some(_) => format!(
             "no health from {node}, broker 1 of the 'ottla dev' in {source}; start that, or name \
