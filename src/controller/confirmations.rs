@@ -78,9 +78,7 @@ impl Controller {
         leaderships: &[Leadership],
         end: u64,
     ) -> Option<Vec<bool>> {
-        let mut metrics = self.raft.metrics();
-        let applied = metrics.wait_for(|it| it.last_applied.next_index() >= end);
-        timeout(self.leadership.session(), applied).await.ok()?.ok()?;
+        timeout(self.leadership.session(), self.until_applied(end)).await.ok()??;
         let image = self.metadata.image();
         let lasts = |(id, leader_epoch): &Leadership| {
             let partition =

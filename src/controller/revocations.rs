@@ -13,8 +13,8 @@ use crate::machine::{AlterAccess, Command, ControllerRefusal};
 use crate::peer::build::REVERSE_CONNECTIONS;
 use crate::raft::network::MemberNetwork;
 use crate::raft::types::{MemberNode, Metrics};
-use ottla_metadata::features::knows_confirm_leadership;
-use ottla_metadata::{AccessRecord, BrokerRegistration};
+use ottla_metadata::features::{known_brokers, knows_confirm_leadership};
+use ottla_metadata::{AccessRecord, BrokerRegistration, Image};
 use ottla_security::NOT_ENFORCED;
 use ottla_types::{DirectoryId, ErrorCode, ExponentialBackoff, NodeId, Offset};
 
@@ -43,11 +43,15 @@ impl Controller {
     pub async fn catch_up(&self, wait: Duration) -> bool {
         let caught_up = async {
             let quorum = self.describe_quorum(self.clock.monotonic().plus(wait)).await.ok()?;
-            let end = quorum.high_watermark.0.unsigned_abs();
-            let has_all = |it: &Metrics| it.last_applied.next_index() >= end;
-            self.raft.metrics().wait_for(has_all).await.ok().map(drop)
+            self.until_applied(quorum.high_watermark.0.unsigned_abs()).await
         };
         timeout(wait, caught_up).await.is_ok_and(|it| it.is_some())
+    }
+
+    /// Waits until this node has applied the entries below `end`; none if it stops.
+    pub(super) async fn until_applied(&self, end: u64) -> Option<()> {
+        let has_all = |it: &Metrics| it.last_applied.next_index() >= end;
+        self.raft.metrics().wait_for(has_all).await.ok().map(drop)
     }
 
     /// Returns a voter that ran 0.3.0 or earlier when this node last met it. Such a controller relies on brokers to
@@ -78,13 +82,19 @@ impl Controller {
             }
         }
         let enough = async {
-            while lacking.len() > image.brokers.len() / 2 {
+            while may_be_a_majority(&lacking, &image) {
                 lacking.remove(&applied.recv().await?);
             }
             Some(())
         };
-        timeout(wait, enough).await.ok().flatten().ok_or_else(|| not_enforced(&lacking))
+        timeout(wait, enough).await.ok().flatten().ok_or_else(|| not_enforced(&lacking, &image))
     }
+}
+
+/// True if one of `lacking` may take them for a majority. It has not heard of brokers that were added behind a cut.
+fn may_be_a_majority(lacking: &BTreeSet<NodeId>, image: &Image) -> bool {
+    let known = lacking.iter().filter_map(|it| Some(known_brokers(&image.broker(*it)?.features)));
+    lacking.len() > known.fold(image.brokers.len(), usize::min) / 2
 }
 
 /// False for a broker of 0.3.0, and after a controlled shutdown.
@@ -112,11 +122,17 @@ async fn report_applied(
     }
 }
 
-fn not_enforced(lacking: &BTreeSet<NodeId>) -> ControllerRefusal {
+fn not_enforced(lacking: &BTreeSet<NodeId>, image: &Image) -> ControllerRefusal {
     ottla_types::reached!("controller: most brokers lack a change of access");
     let brokers: Vec<String> = lacking.iter().map(NodeId::to_string).collect();
+    let is_majority = lacking.len() > image.brokers.len() / 2;
+    let added = if is_majority {
+        ""
+    } else {
+        " Brokers that were added while they were away do not count."
+    };
     let message = format!(
-        "{NOT_ENFORCED} (node.id {}). If they run, they may still allow the old access. Reconnect or \
+        "{NOT_ENFORCED} (node.id {}).{added} If they run, they may still allow the old access. Reconnect or \
          start them, or stop and unregister them",
         brokers.join(", ")
     );

@@ -92,7 +92,8 @@ const REMOTE_STORE: &str = "ottla.remote.store";
 /// acts. Release 0.3.0 takes such requests for the node's own.
 const FORWARDED_USERS: &str = "ottla.forwarded.users";
 
-/// Nor is this one. A broker lists it if it sends and serves ConfirmLeadership, which 0.3.0 does not.
+/// Nor is this one. A broker lists it if it sends and serves ConfirmLeadership, which 0.3.0 does not. The controller
+/// keeps [`known_brokers`] as its highest level: 0.3.0 would drop a new field of the registration.
 const CONFIRM_LEADERSHIP: &str = "ottla.confirm.leadership";
 
 /// The supported metadata levels, with Kafka's names for them.
@@ -136,7 +137,21 @@ pub fn of_confirm_leadership() -> FeatureRange {
 }
 
 pub fn knows_confirm_leadership(known: &[FeatureRange]) -> bool {
-    range(known, CONFIRM_LEADERSHIP).1 > 0
+    known_brokers(known) > 0
+}
+
+/// The number of registered brokers that a broker has shown to know (rule `revocation`); 0 for one of 0.3.0.
+pub fn known_brokers(known: &[FeatureRange]) -> usize {
+    range(known, CONFIRM_LEADERSHIP).1.try_into().unwrap_or(0)
+}
+
+/// Returns a broker's features with that number of [`known_brokers`]. Those of 0.3.0 stay as they are.
+pub fn with_known_brokers(known: &[FeatureRange], count: usize) -> Vec<FeatureRange> {
+    let mut features = known.to_vec();
+    if let Some(it) = features.iter_mut().find(|it| it.name == CONFIRM_LEADERSHIP) {
+        it.max = count.max(1).try_into().unwrap_or(i16::MAX);
+    }
+    features
 }
 
 /// The levels of [`SHARE_VERSION`] and [`STREAMS_VERSION`].

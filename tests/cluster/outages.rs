@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use ottla::net::client::{ClientOptions, Connection};
+use ottla::net::transport::{HostPort, TcpNetwork};
+use ottla::protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
 use rdkafka::consumer::{BaseConsumer, Consumer};
 
 use crate::harness::{Cluster, Host, OTTLA, eventually, ottla_command};
@@ -57,6 +60,67 @@ fn change_of_access_fails_while_most_brokers_may_serve_without_it() {
     for change in changes {
         eventually("a controlled shutdown to count too", || run_at(&cluster, 1, change).ok());
     }
+}
+
+#[test]
+fn brokers_added_behind_a_cut_do_not_make_a_change_of_access_succeed() {
+    let mut cluster = with_one_controller(AUTHORIZER);
+    let deny = "acls --add --deny-principal User:ada --operation Read --topic t";
+    cluster.kill(2);
+    cluster.kill(3);
+    cluster.add_broker(AUTHORIZER);
+    cluster.add_broker(AUTHORIZER);
+    // The next controller process has never met the two.
+    cluster.kill(1);
+    cluster.spawn(1);
+    let reason = "(node.id 2, 3). Brokers that were added while they were away do not count";
+    cluster.await_brokers(3);
+    eventually("the reason", || {
+        run_at(&cluster, 1, deny).unwrap_err().contains(reason).then_some(())
+    });
+    cluster.spawn(2);
+    eventually("two of the first three to be enough", || run_at(&cluster, 1, deny).ok());
+}
+
+#[test]
+fn brokers_that_know_of_added_ones_count_them_for_a_change_of_access() {
+    let mut cluster = with_one_controller(AUTHORIZER);
+    let deny = "acls --add --deny-principal User:ada --operation Read --topic t";
+    cluster.add_broker(AUTHORIZER);
+    cluster.add_broker(AUTHORIZER);
+    for node in [2, 3] {
+        let log = || cluster.node(node).log_output();
+        eventually("its report", || {
+            log().contains("a majority of the brokers is now 3").then_some(())
+        });
+    }
+    cluster.await_brokers(5);
+    cluster.kill(2);
+    cluster.kill(3);
+    eventually("three of five to be enough", || run_at(&cluster, 1, deny).ok());
+}
+
+#[test]
+fn topic_is_not_auto_created_by_acls_that_may_be_old() {
+    let (cluster, runtime) =
+        (with_one_controller(AUTHORIZER), tokio::runtime::Runtime::new().unwrap());
+    let address = HostPort::new("127.0.0.1", cluster.node(2).port);
+    let connecting = Connection::connect(&TcpNetwork, &address, ClientOptions::default());
+    let connection = runtime.block_on(connecting).unwrap();
+    let exists = |name: &str| {
+        let topics =
+            Some(vec![MetadataRequestTopic { name: Some(name.into()), ..Default::default() }]);
+        let request =
+            MetadataRequest { topics, allow_auto_topic_creation: true, ..Default::default() };
+        runtime.block_on(connection.call(&request)).unwrap().topics[0].error_code == 0
+    };
+    eventually("auto-creation", || exists("before").then_some(()));
+    // A command that is sent now waits in the controller's socket.
+    cluster.pause(1);
+    assert!(!exists("meanwhile"));
+    cluster.resume(1);
+    eventually("auto-creation again", || exists("after").then_some(()));
+    assert!(!run_at(&cluster, 2, "topics --list").unwrap().contains("meanwhile"));
 }
 
 #[test]

@@ -33,6 +33,7 @@ use ottla_node::background::failed_directories::FailedDirectories;
 use ottla_node::background::full_directories::{FullDirectories, Fullness};
 use ottla_node::background::group_lag::FarEnds;
 use ottla_node::background::housekeeping::{self, LONGEST_PAUSE};
+use ottla_node::background::known_brokers;
 use ottla_node::background::log_ends::LogEndReports;
 use ottla_node::background::mending::Mender;
 use ottla_node::background::scrubber::Scrubber;
@@ -420,6 +421,11 @@ impl BrokerParts<'_> {
             clock: Arc::clone(&seams.clock),
         };
         tasks.spawn(filling.run());
+        tasks.spawn(known_brokers::run(
+            config.node_id,
+            Arc::clone(lifecycle),
+            Arc::clone(controller),
+        ));
         let live = LiveConfig::clone(live);
         tasks.spawn(log_required_quorum(
             live.clone(),

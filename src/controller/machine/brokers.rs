@@ -6,10 +6,13 @@ use std::sync::Arc;
 use crate::machine::directories::{DirectoryLoads, usable};
 use crate::machine::draft::{Draft, cause_of, leave_isr, leave_isrs};
 use crate::machine::features::share_level_in_use;
+use crate::machine::fencing::current;
 use crate::machine::{
     ControllerRefusal, Decision, Note, PreviousRun, RegisterBroker, Reply, Situation, replicas,
 };
-use ottla_metadata::features::{SHARE_VERSION, Unknown, first_unknown};
+use ottla_metadata::features::{
+    SHARE_VERSION, Unknown, first_unknown, known_brokers, with_known_brokers,
+};
 use ottla_metadata::{
     BrokerRegistration, CORDONED_LOG_DIRS, Cause, ConfigResource, Image, MetadataRecord, Partition,
 };
@@ -42,6 +45,7 @@ fn register_again(
         fenced: known.fenced,
         in_controlled_shutdown: known.in_controlled_shutdown,
         cordoned: known.cordoned.clone(),
+        features: with_known_brokers(&request.features, known_brokers(&known.features)),
         ..registration(&request, broker_epoch)
     };
     let node = request.node_id;
@@ -96,7 +100,11 @@ fn register_new(
         }
     }
     let broker_epoch = situation.image.next_broker_epoch();
-    let registration = BrokerRegistration { cordoned, ..registration(&request, broker_epoch) };
+    // It is unfenced only once it has this record, and so all before it.
+    let brokers = situation.image.brokers.len() + usize::from(known.is_none());
+    let features = with_known_brokers(&request.features, brokers);
+    let registration =
+        BrokerRegistration { cordoned, features, ..registration(&request, broker_epoch) };
     let registration = Arc::new(registration);
     draft.push(MetadataRecord::Broker { registration, cause: Cause::Registered(node) });
     draft.notes.push(Note::Fenced { node_id: node });
@@ -215,6 +223,27 @@ fn check_features(image: &Image, request: &RegisterBroker) -> Result<(), Control
          {name}. The broker wants a version between {min} and {max}, inclusive."
     );
     Err(ControllerRefusal::new(ErrorCode::UnsupportedVersion, message))
+}
+
+/// Stores how many brokers `node` knows, so that a later controller finds it too (rule `revocation`).
+pub(super) fn report_known(
+    situation: &Situation<'_>,
+    node: NodeId,
+    epoch: BrokerEpoch,
+    count: usize,
+) -> Decision {
+    let mut draft = Draft::default();
+    let known = match current(situation, node, epoch) {
+        Ok(known) => known,
+        Err(refusal) => return draft.reply(refusal),
+    };
+    // Brokers may have been unregistered since the report was sent.
+    let features = with_known_brokers(&known.features, count.min(situation.image.brokers.len()));
+    if features != known.features {
+        let registration = Arc::new(BrokerRegistration { features, ..(**known).clone() });
+        draft.push(MetadataRecord::Broker { registration, cause: Cause::Registered(node) });
+    }
+    draft.reply(Reply::Done)
 }
 
 /// Removes a broker for good, so that nothing waits for it any more.

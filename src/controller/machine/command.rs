@@ -173,6 +173,14 @@ pub enum Command {
         /// Each log, with what is left behind its loss if it has one.
         logs: Vec<(LogEnd, Option<PartialLog>)>,
     },
+    /// A broker reports how many brokers its metadata has (rule `revocation`). Since version 8 of the RPC between nodes.
+    /// Answer: Done.
+    ReportKnownBrokers {
+        node_id: NodeId,
+        /// The broker's registration.
+        broker_epoch: BrokerEpoch,
+        count: usize,
+    },
 }
 
 /// The new replicas of a partition.

@@ -157,6 +157,9 @@ pub fn decide(situation: &Situation<'_>, command: Command) -> Decision {
         Command::CordonDirectories { node_id, broker_epoch, directories } => {
             directories::cordon(situation, node_id, broker_epoch, directories)
         }
+        Command::ReportKnownBrokers { node_id, broker_epoch, count } => {
+            brokers::report_known(situation, node_id, broker_epoch, count)
+        }
         Command::Balance(step) => balancing::take(situation, step),
         Command::AlterMirrors(change) => mirrors::alter(situation, change),
     }

@@ -51,7 +51,7 @@ pub const VERSIONS: &[Version] = &[
         brought: "nodes agree on the time for retention; an only voter compares its log with the members'; \
                   brokers ask for their last registration, and report their logs of offline partitions, \
                   and how much is left of partial ones; the controller confirms coordinators' leader epochs; \
-                  brokers open the connections for their metadata",
+                  brokers open the connections for their metadata, and report how many brokers they know",
     },
 ];
 
@@ -84,6 +84,9 @@ pub const CONFIRMED_EPOCHS: u16 = 8;
 
 /// The first version in which brokers open the connections on which controllers send them requests.
 pub const REVERSE_CONNECTIONS: u16 = 8;
+
+/// The first version in which brokers report how many brokers they know.
+pub const KNOWN_BROKERS: u16 = 8;
 
 /// A node's description of its build, sent to every node that it meets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,8 +5,8 @@ use std::io;
 
 use crate::machine::Command;
 use crate::peer::build::{
-    AGREED_TIME, COMPARED_LOGS, CONFIRMED_EPOCHS, FIRST, MIRRORS, OLD_COPIES, PARTIAL_LOGS,
-    TAKEOVER,
+    AGREED_TIME, COMPARED_LOGS, CONFIRMED_EPOCHS, FIRST, KNOWN_BROKERS, MIRRORS, OLD_COPIES,
+    PARTIAL_LOGS, TAKEOVER,
 };
 use crate::peer::frame::{self, frame};
 use crate::peer::message::{PeerRequest, PeerResponse, Submission};
@@ -67,6 +67,7 @@ fn since_command(submission: &Submission) -> u16 {
         | Command::CordonDirectories { .. }
         | Command::Balance(_) => 6,
         Command::AlterMirrors(_) => MIRRORS,
+        Command::ReportKnownBrokers { .. } => KNOWN_BROKERS,
     }
 }
 

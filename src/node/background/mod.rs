@@ -11,7 +11,8 @@
 //! - `group_lag`: the lag of groups where another broker leads
 //! - `balancer`: the cluster balances and heals itself, if this node is the active controller;
 //!   `internal_topics`: they get more replicas when brokers join
-//! - [`unreachable`](mod@unreachable): has a broker fenced to which no other can connect
+//! - [`unreachable`](mod@unreachable): has a broker fenced to which no other can connect; `known_brokers`: reports
+//!   how many brokers this one knows
 
 pub mod balancer;
 pub mod cleaner;
@@ -21,6 +22,7 @@ pub mod full_directories;
 pub mod group_lag;
 pub mod housekeeping;
 pub mod internal_topics;
+pub mod known_brokers;
 pub mod log_ends;
 pub mod lost_brokers;
 pub mod mending;
