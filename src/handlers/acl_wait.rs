@@ -63,3 +63,38 @@ pub(super) fn with_current_acls(mut row: DispatchRow, link: &Arc<ControllerLink>
     });
     row
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// These change what a leader or a coordinator keeps, or are not served.
+    const CHANGING_OTHER_STATE: [ApiKey; 12] = [
+        ApiKey::AddOffsetsToTxn,
+        ApiKey::AddPartitionsToTxn,
+        ApiKey::AlterPartition,
+        ApiKey::AlterReplicaLogDirs,
+        ApiKey::AlterSchemas,
+        ApiKey::AlterShareGroupOffsets,
+        ApiKey::AlterSleepers,
+        ApiKey::DeleteGroups,
+        ApiKey::DeleteRecords,
+        ApiKey::DeleteShareGroupOffsets,
+        ApiKey::DeleteShareGroupState,
+        ApiKey::UpdateRaftVoter,
+    ];
+
+    #[test]
+    fn api_that_is_named_for_a_change_waits_for_the_acls_unless_it_spares_the_metadata() {
+        let verbs = ["Add", "Alter", "Create", "Delete", "Elect", "Remove", "Unregister", "Update"];
+        for api in
+            ApiKey::ALL.iter().filter(|it| verbs.iter().any(|verb| it.name().starts_with(verb)))
+        {
+            assert_ne!(
+                CHANGING_METADATA.contains(api),
+                CHANGING_OTHER_STATE.contains(api),
+                "{api:?}"
+            );
+        }
+    }
+}
