@@ -26,20 +26,20 @@ impl Controller {
         }
         let (image, mut nodes) = (self.metadata.image(), Vec::new());
         // Just after a start no other voter seems to live. That says nothing about who reaches this one.
-        let mut has_met_any = voters.len() == 1;
+        let mut has_met_voter = voters.len() == 1;
         for (id, member) in peers.members.all() {
             let node = member.node_id;
             let is_live =
                 peers.presence.is_held(id) || image.broker(node).is_some_and(|it| it.is_active());
             let would_ask = peers.builds.met(id).is_none() || peers.builds.asks_witnesses(id);
             if node != self.itself.node_id && is_live {
-                has_met_any = true;
+                has_met_voter |= voters.contains_key(&id);
                 if would_ask && self.vouching.lock().known(node).is_none() {
                     nodes.push(node);
                 }
             }
         }
-        self.was_reached.store(has_met_any && nodes.is_empty(), Ordering::Relaxed);
+        self.was_reached.store(has_met_voter && nodes.is_empty(), Ordering::Relaxed);
         nodes
     }
 }

@@ -82,7 +82,7 @@ impl Controller {
             }
         }
         let enough = async {
-            while may_be_a_majority(&lacking, &image) {
+            while lacking.len() > counted_brokers(&lacking, &image) / 2 {
                 lacking.remove(&applied.recv().await?);
             }
             Some(())
@@ -91,10 +91,11 @@ impl Controller {
     }
 }
 
-/// True if one of `lacking` may take them for a majority. It has not heard of brokers that were added behind a cut.
-fn may_be_a_majority(lacking: &BTreeSet<NodeId>, image: &Image) -> bool {
+/// Returns the number of brokers among which `lacking` must be no majority. They have not heard of those that were added
+/// behind a cut.
+fn counted_brokers(lacking: &BTreeSet<NodeId>, image: &Image) -> usize {
     let known = lacking.iter().filter_map(|it| Some(known_brokers(&image.broker(*it)?.features)));
-    lacking.len() > known.fold(image.brokers.len(), usize::min) / 2
+    known.fold(image.brokers.len(), usize::min)
 }
 
 /// False for a broker of 0.3.0, and after a controlled shutdown.
@@ -125,14 +126,12 @@ async fn report_applied(
 fn not_enforced(lacking: &BTreeSet<NodeId>, image: &Image) -> ControllerRefusal {
     ottla_types::reached!("controller: most brokers lack a change of access");
     let brokers: Vec<String> = lacking.iter().map(NodeId::to_string).collect();
-    let is_majority = lacking.len() > image.brokers.len() / 2;
-    let added = if is_majority {
-        ""
-    } else {
-        " Brokers that were added while they were away do not count."
+    let unknown = match lacking.len() > image.brokers.len() / 2 {
+        true => "",
+        false => ", not counting brokers that these may never have heard of",
     };
     let message = format!(
-        "{NOT_ENFORCED} (node.id {}).{added} If they run, they may still allow the old access. Reconnect or \
+        "{NOT_ENFORCED} (node.id {}){unknown}. If they run, they may still allow the old access. Reconnect or \
          start them, or stop and unregister them",
         brokers.join(", ")
     );

@@ -73,7 +73,7 @@ fn brokers_added_behind_a_cut_do_not_make_a_change_of_access_succeed() {
     // The next controller process has never met the two.
     cluster.kill(1);
     cluster.spawn(1);
-    let reason = "(node.id 2, 3). Brokers that were added while they were away do not count";
+    let reason = "(node.id 2, 3), not counting brokers that these may never have heard of";
     cluster.await_brokers(3);
     eventually("the reason", || {
         run_at(&cluster, 1, deny).unwrap_err().contains(reason).then_some(())

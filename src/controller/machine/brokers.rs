@@ -8,7 +8,8 @@ use crate::machine::draft::{Draft, cause_of, leave_isr, leave_isrs};
 use crate::machine::features::share_level_in_use;
 use crate::machine::fencing::current;
 use crate::machine::{
-    ControllerRefusal, Decision, Note, PreviousRun, RegisterBroker, Reply, Situation, replicas,
+    ControllerRefusal, Decision, KnownBrokers, Note, PreviousRun, RegisterBroker, Reply, Situation,
+    replicas,
 };
 use ottla_metadata::features::{
     SHARE_VERSION, Unknown, first_unknown, known_brokers, with_known_brokers,
@@ -225,25 +226,28 @@ fn check_features(image: &Image, request: &RegisterBroker) -> Result<(), Control
     Err(ControllerRefusal::new(ErrorCode::UnsupportedVersion, message))
 }
 
-/// Stores how many brokers `node` knows, so that a later controller finds it too (rule `revocation`).
-pub(super) fn report_known(
-    situation: &Situation<'_>,
-    node: NodeId,
-    epoch: BrokerEpoch,
-    count: usize,
-) -> Decision {
-    let mut draft = Draft::default();
-    let known = match current(situation, node, epoch) {
+/// Stores how many brokers `node` knows, so that a later controller finds it too (rule `revocation`). No metadata that
+/// it may apply from then on has fewer.
+pub(super) fn report_known(situation: &Situation<'_>, report: KnownBrokers) -> Decision {
+    let (mut draft, image) = (Draft::default(), situation.image);
+    let known = match current(situation, report.node_id, report.broker_epoch) {
         Ok(known) => known,
         Err(refusal) => return draft.reply(refusal),
     };
-    // Brokers may have been unregistered since the report was sent.
-    let features = with_known_brokers(&known.features, count.min(situation.image.brokers.len()));
-    if features != known.features {
-        let registration = Arc::new(BrokerRegistration { features, ..(**known).clone() });
-        draft.push(MetadataRecord::Broker { registration, cause: Cause::Registered(node) });
+    // A new broker may hide that another was unregistered since the report. The broker will see that, and report again.
+    if report.next_broker_epoch == image.next_broker_epoch() {
+        let count = report.count.min(image.brokers.len());
+        set_known(&mut draft, known, count, Cause::Registered(known.node_id));
     }
     draft.reply(Reply::Done)
+}
+
+fn set_known(draft: &mut Draft, broker: &BrokerRegistration, count: usize, cause: Cause) {
+    let features = with_known_brokers(&broker.features, count);
+    if features != broker.features {
+        let registration = Arc::new(BrokerRegistration { features, ..broker.clone() });
+        draft.push(MetadataRecord::Broker { registration, cause });
+    }
 }
 
 /// Removes a broker for good, so that nothing waits for it any more.
@@ -254,6 +258,11 @@ pub(super) fn unregister(situation: &Situation<'_>, node: NodeId) -> Decision {
         return draft.reply(Reply::refused(ErrorCode::BrokerIdNotRegistered, message));
     };
     leave_isrs(situation, &mut draft, node, Cause::Unregistered(node), &|_| true, &|_| true);
+    // The others count with one less as soon as they apply this, and may be cut off before they can report that.
+    for other in situation.image.brokers.values().filter(|it| it.node_id != node) {
+        let count = known_brokers(&other.features).min(situation.image.brokers.len() - 1);
+        set_known(&mut draft, other, count, Cause::Unregistered(node));
+    }
     draft.push(MetadataRecord::BrokerRemoved { node_id: node, broker_epoch: known.broker_epoch });
     // A broker is cordoned before it is removed. Another one that gets its id is not.
     let resource = ConfigResource::Broker(node);

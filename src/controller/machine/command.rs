@@ -175,12 +175,18 @@ pub enum Command {
     },
     /// A broker reports how many brokers its metadata has (rule `revocation`). Since version 8 of the RPC between nodes.
     /// Answer: Done.
-    ReportKnownBrokers {
-        node_id: NodeId,
-        /// The broker's registration.
-        broker_epoch: BrokerEpoch,
-        count: usize,
-    },
+    ReportKnownBrokers(KnownBrokers),
+}
+
+/// The number of registered brokers in one broker's metadata.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownBrokers {
+    pub node_id: NodeId,
+    /// The broker's registration.
+    pub broker_epoch: BrokerEpoch,
+    pub count: usize,
+    /// That of the same metadata. It tells whether a broker has registered since.
+    pub next_broker_epoch: BrokerEpoch,
 }
 
 /// The new replicas of a partition.

@@ -79,8 +79,8 @@ pub use brokers::awaits_log_end;
 pub use command::{
     AlterAccess, AlterConfigs, AlterPartition, AlterPartitionItem, AssignedDirectory, BalanceStep,
     Command, ConfigChange, ConfigOperation, ElectionType, FeatureUpdate, FeatureUpdateKind,
-    FenceCause, IsrMember, LogEnd, NewPartitions, NewReplicas, NewToken, NewTopic, OwnMove,
-    PreviousRun, RegisterBroker, RegisteredDirectory, TopicAssignment, TopicRef,
+    FenceCause, IsrMember, KnownBrokers, LogEnd, NewPartitions, NewReplicas, NewToken, NewTopic,
+    OwnMove, PreviousRun, RegisterBroker, RegisteredDirectory, TopicAssignment, TopicRef,
 };
 pub use create_topics::MAX_PARTITIONS_PER_REQUEST;
 pub use decision::{Decision, MAX_PARTITION_CHANGES};
@@ -157,9 +157,7 @@ pub fn decide(situation: &Situation<'_>, command: Command) -> Decision {
         Command::CordonDirectories { node_id, broker_epoch, directories } => {
             directories::cordon(situation, node_id, broker_epoch, directories)
         }
-        Command::ReportKnownBrokers { node_id, broker_epoch, count } => {
-            brokers::report_known(situation, node_id, broker_epoch, count)
-        }
+        Command::ReportKnownBrokers(report) => brokers::report_known(situation, report),
         Command::Balance(step) => balancing::take(situation, step),
         Command::AlterMirrors(change) => mirrors::alter(situation, change),
     }

@@ -67,7 +67,7 @@ fn since_command(submission: &Submission) -> u16 {
         | Command::CordonDirectories { .. }
         | Command::Balance(_) => 6,
         Command::AlterMirrors(_) => MIRRORS,
-        Command::ReportKnownBrokers { .. } => KNOWN_BROKERS,
+        Command::ReportKnownBrokers(_) => KNOWN_BROKERS,
     }
 }
 

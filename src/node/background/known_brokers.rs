@@ -5,11 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_controller::lifecycle::BrokerLifecycle;
-use ottla_controller::machine::{Command, Reply};
+use ottla_controller::machine::{Command, KnownBrokers, Reply};
 use ottla_controller::{Controller, Submitter};
-use ottla_metadata::Image;
 use ottla_metadata::features::known_brokers;
-use ottla_types::{BrokerEpoch, ExponentialBackoff, NodeId};
+use ottla_types::{ExponentialBackoff, NodeId};
 
 const TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -18,20 +17,33 @@ const BACKOFF: ExponentialBackoff = ExponentialBackoff::from_millis(50, 2_000);
 
 /// Runs until the node stops.
 pub async fn run(node_id: NodeId, lifecycle: Arc<BrokerLifecycle>, controller: Arc<Controller>) {
-    let (metadata, mut backoff) = (controller.metadata(), BACKOFF);
+    let (metadata, mut backoff, mut logged) = (controller.metadata(), BACKOFF, 1);
     let mut versions = metadata.subscribe();
     loop {
         versions.borrow_and_update();
-        if let Some(broker_epoch) = lifecycle.broker_epoch()
-            && let Some(count) = unreported(&metadata.image(), node_id, broker_epoch)
-        {
-            let report = Command::ReportKnownBrokers { node_id, broker_epoch, count };
-            let origin = Submitter::internal(lifecycle.now().plus(TIMEOUT));
-            if !matches!(controller.submit(report, origin).await, Ok(Reply::Done)) {
-                tokio::time::sleep(backoff.next_pause()).await;
-                continue;
+        let image = metadata.image();
+        let itself =
+            image.broker(node_id).filter(|it| Some(it.broker_epoch) == lifecycle.broker_epoch());
+        let known = itself
+            .map(|it| (it.broker_epoch, known_brokers(&it.features)))
+            .filter(|(_, count)| *count > 0);
+        let (count, next_broker_epoch) = (image.brokers.len(), image.next_broker_epoch());
+        drop(image);
+        match known {
+            Some((broker_epoch, reported)) if majority(reported) != majority(count) => {
+                let report = KnownBrokers { node_id, broker_epoch, count, next_broker_epoch };
+                let origin = Submitter::internal(lifecycle.now().plus(TIMEOUT));
+                let reply = controller.submit(Command::ReportKnownBrokers(report), origin).await;
+                if !matches!(reply, Ok(Reply::Done)) {
+                    tokio::time::sleep(backoff.next_pause()).await;
+                    continue;
+                }
             }
-            tracing::info!("a majority of the brokers is now {}", count / 2 + 1);
+            Some(_) if logged != majority(count) => {
+                logged = majority(count);
+                tracing::info!("a majority of the brokers is now {logged}");
+            }
+            Some(_) | None => {}
         }
         backoff = BACKOFF;
         if versions.changed().await.is_err() {
@@ -40,9 +52,6 @@ pub async fn run(node_id: NodeId, lifecycle: Arc<BrokerLifecycle>, controller: A
     }
 }
 
-/// Returns the number of brokers if the size of a majority has changed since the last report.
-fn unreported(image: &Image, node_id: NodeId, broker_epoch: BrokerEpoch) -> Option<usize> {
-    let itself = image.broker(node_id).filter(|it| it.broker_epoch == broker_epoch)?;
-    let (reported, count) = (known_brokers(&itself.features), image.brokers.len());
-    (reported > 0 && reported / 2 != count / 2).then_some(count)
+fn majority(brokers: usize) -> usize {
+    brokers / 2 + 1
 }

@@ -35,8 +35,8 @@ pub(super) const BUGS: &[Bug] = &[
         breaks: "a change of ACLs succeeds although most brokers lack it (rule `revocation`)",
         edits: &[(
             "src/controller/revocations.rs",
-            "usize::min) / 2",
-            "usize::min) / 2 + usize::from(PLANTED)",
+            "&image) / 2 {",
+            "&image) / 2 + usize::from(PLANTED) {",
         )],
     },
     Bug {

@@ -22,6 +22,7 @@ mod configs;
 mod directories;
 mod features;
 mod first_leaders;
+mod known_brokers;
 mod mirrors;
 mod random;
 mod reassign;
@@ -37,6 +38,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::*;
+use ottla_metadata::features::{of_confirm_leadership, supported};
 use ottla_metadata::timeline::Occasion;
 use ottla_metadata::{Endpoint, Image, Partition, SecurityProtocol};
 use ottla_types::machine::Now;
@@ -140,7 +142,7 @@ impl World {
                 .map(|&(id, previous_run)| RegisteredDirectory { id, previous_run })
                 .collect(),
             has_offline_directories,
-            features: ottla_metadata::features::supported(),
+            features: [supported(), vec![of_confirm_leadership()]].concat(),
         }))
     }
 
