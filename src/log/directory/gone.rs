@@ -108,12 +108,12 @@ impl Log {
         let (disk, folder) = (&*self.shared.disk, self.path());
         let file = folder.join(STAND_IN);
         if is_stand_in {
-            write_stand_in_file(disk, folder)?;
+            write_stand_in_file(disk, folder).map_err(|error| self.poison_unless_full(error))?;
         } else {
             if disk.exists(&file) {
                 disk.remove_file(&file).map_err(StorageError::io("remove", &file))?;
             }
-            disk.sync_dir(folder).map_err(StorageError::io("sync", folder))?;
+            self.sync_directory()?;
         }
         self.is_stand_in.store(is_stand_in, Ordering::Release);
         Ok(())

@@ -166,16 +166,28 @@ impl Log {
     pub(crate) fn sync(&self, plan: &SyncPlan) -> Result<(), StorageError> {
         for point in plan.segments.iter().filter(|point| point.segment.is_dirty()) {
             let begun = self.shared.clock.monotonic();
-            point.segment.sync().map_err(|error| self.poison_unless_short(error))?;
+            self.sync_segment(&point.segment)?;
             self.shared.syncs.record(self.shared.clock.monotonic().since(begun));
         }
         if self.names.synced.load(Ordering::Acquire) < plan.names {
             let changes = self.names.changes.load(Ordering::Acquire);
-            self.sync_directory().map_err(|error| self.poison_unless_short(error))?;
+            self.sync_directory()?;
             self.names.synced.fetch_max(changes, Ordering::AcqRel);
         }
         // After another thread's sync has failed, this one proves nothing.
         self.check_poison()
+    }
+
+    /// Syncs one of the log's own segments. A failure poisons the log: no later sync can make up for it.
+    pub(crate) fn sync_segment(&self, segment: &Segment) -> Result<(), StorageError> {
+        segment.sync().map_err(|error| self.poison_unless_short(error))
+    }
+
+    /// Syncs the log's folder. A failure poisons the log: it affects the names of all its files.
+    pub(crate) fn sync_directory(&self) -> Result<(), StorageError> {
+        let synced = self.shared.disk.sync_dir(&self.path);
+        synced
+            .map_err(|error| self.poison_unless_short(StorageError::io("sync", &self.path)(error)))
     }
 
     /// Publishes the flushed offset. Returns false if the log was cut meanwhile.

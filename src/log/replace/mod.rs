@@ -309,8 +309,7 @@ impl Log {
         Ok(first)
     }
 
-    /// Renames the file, durably: from now on it is fit to take its place. A failed sync of the
-    /// directory affects the names of the log's other files too, so it is fatal.
+    /// Renames the file, durably: from now on it is fit to take its place. Any failure after the rename poisons the log.
     fn rename_to_swap(&self, new: &mut ReplacementFile) -> Result<(), StorageError> {
         let (disk, swap) = (&self.shared.disk, new.swap_path());
         disk.rename(&new.cleaned, &swap).map_err(StorageError::io("rename", &new.cleaned))?;

@@ -205,7 +205,7 @@ impl Log {
         Ok(())
     }
 
-    fn retire_all(&self) -> Result<(), StorageError> {
+    pub(crate) fn retire_all(&self) -> Result<(), StorageError> {
         // Until then the files have the only durable copy here.
         self.flush_blocking()?;
         // It must not decide a later loss.

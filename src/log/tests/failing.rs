@@ -6,7 +6,7 @@ use std::path::Path;
 use uuid::Uuid;
 
 use super::world::*;
-use crate::{AppendOrigin, Log, StorageError};
+use crate::{AppendOrigin, Log, RemovedTombstones, StorageError, TruncateError};
 use ottla_storage::{Disk, OpenMode, Operation};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{Clock, ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
@@ -49,6 +49,48 @@ fn a_failed_sync_is_never_taken_for_a_success() {
         assert_eq!(log.recovery_point(), Offset(0), "case {fail}");
         assert!(directory.checkpoint_blocking().is_err(), "case {fail}: not tried again");
     }
+}
+
+/// A follower repeats these until they succeed. After a failed sync they never would, or would prove nothing.
+#[test]
+fn failed_sync_of_a_segment_or_its_folder_takes_directory_offline_whoever_asked() {
+    type Work = fn(&Log) -> Result<(), TruncateError>;
+    const THEIRS: RemovedTombstones =
+        RemovedTombstones { end: Offset(1_000), id: 7, is_mixed: false };
+    let works: [(&str, Work); 7] = [
+        ("set aside", |log| Ok(log.set_aside_from_blocking(Offset(40))?)),
+        ("copy again", |log| log.prepare_to_copy_blocking(THEIRS, Offset::ZERO)),
+        ("truncate", |log| log.truncate_to_blocking(Offset(40)).map(drop)),
+        ("begin anew", |log| log.truncate_fully_and_start_at_blocking(Offset(200))),
+        ("become a stand-in", |log| Ok(log.set_stand_in_blocking(true)?)),
+        ("be no stand-in", |log| Ok(log.set_stand_in_blocking(false)?)),
+        ("forgo salvage", |log| Ok(log.retire_all()?)),
+    ];
+    let mut unnoticed = Vec::new();
+    for (name, work) in works {
+        for nth in 1.. {
+            let world = World::new();
+            let (directory, log) = one_log(&world);
+            log.set_config(small_segments());
+            for _ in 0..30 {
+                log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
+            }
+            world.disk.fail(Operation::Sync, nth);
+            let done = work(&log);
+            if world.disk.fails_later(Operation::Sync) {
+                assert!(nth > 1 && done.is_ok(), "{name}, sync {nth}: {done:?}");
+                break;
+            }
+            let error = done.expect_err(name).to_string();
+            if error.contains(".damaged") {
+                // Only the copy is in doubt, and it is made again.
+                work(&log).unwrap();
+            } else if !directory.is_offline() {
+                unnoticed.push(format!("{name}: {error}"));
+            }
+        }
+    }
+    assert_eq!(unnoticed, [""; 0]);
 }
 
 /// Otherwise the replica that was to be created there would never be, and nobody would know.

@@ -17,7 +17,7 @@ impl Log {
     /// Keeps the batches from `offset` on in files that are no part of the log. The log stays as it is.
     ///
     /// # Errors
-    /// The disk fails, or has no room for the part of one segment. The call can be repeated.
+    /// The disk fails, or has no room for the part of one segment. The call can be repeated, unless it has poisoned the log.
     pub async fn set_aside_from(self: &Arc<Self>, offset: Offset) -> Result<(), StorageError> {
         let log = Arc::clone(self);
         offload(&*self.shared.offload, move || log.set_aside_from_blocking(offset)).await?
@@ -52,7 +52,7 @@ impl Log {
             if disk.exists(&aside) {
                 continue;
             }
-            segment.sync()?;
+            self.sync_segment(segment)?;
             // A truncation changes the segment that has `offset`, and only removes the later ones.
             let is_removed = segment.base_offset() > offset;
             if !is_removed || disk.hard_link(segment.path(), &aside).is_err() {

@@ -202,10 +202,6 @@ impl Log {
         self.shared.discard_file(segment.path(), self.config.load().file_delete_delay)
     }
 
-    pub(crate) fn sync_directory(&self) -> Result<(), StorageError> {
-        self.shared.disk.sync_dir(&self.path).map_err(StorageError::io("sync", &self.path))
-    }
-
     /// Stores the changes of `fill`, with the log's identity, durably. A failure poisons the log.
     /// Nothing is stored for a closed log: the catalog has forgotten it, or soon will.
     pub(crate) fn store(&self, fill: impl FnOnce(&mut CatalogBatch)) -> Result<(), StorageError> {
