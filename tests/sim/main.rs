@@ -113,6 +113,11 @@ fn brokers_serve_without_a_quorum_and_never_behind_a_successor() {
 }
 
 #[test]
+fn replica_added_behind_a_cut_is_not_elected() {
+    seeds::run_all(Options::healing_behind_a_cut, 1);
+}
+
+#[test]
 fn one_full_disk_holds_nobody_up() {
     seeds::run_all(Options::full_disk, 1);
 }

@@ -153,7 +153,24 @@ impl Options {
 
     /// Returns a run in which some brokers or all have no controller for several sessions.
     pub fn quorum_outages(seed: u64) -> Options {
-        let (outage, usual) = (OutagePlan::of(seed), Plan::of(seed));
+        Options::with_outage(seed, OutagePlan::of(seed))
+    }
+
+    /// Returns a run in which healing adds replicas that a cut-off leader does not know, with unclean elections.
+    pub fn healing_behind_a_cut(seed: u64) -> Options {
+        let outage = OutagePlan {
+            course: Course::QuorumReturnsBehindACut,
+            is_unclean: true,
+            has_other_faults: false,
+            changes_acls: false,
+            ..OutagePlan::of(seed)
+        };
+        // Only a cluster of four heals itself.
+        Options { nodes: 4, ..Options::with_outage(seed, outage) }
+    }
+
+    fn with_outage(seed: u64, outage: OutagePlan) -> Options {
+        let usual = Plan::of(seed);
         let sizes = match outage.course {
             // With four, the balancer would move replicas as the outage begins.
             Course::Calm => [3, 3, 3, 5],

@@ -92,6 +92,8 @@ impl Bug {
             "unclean_recovery_waits"
         } else if self.name == "never-joins-again" {
             "voters_change_while_some_are_silent"
+        } else if self.name == "unknown-replica-is-elected" {
+            "replica_added_behind_a_cut"
         } else if is_among(outages::BUGS) {
             "brokers_serve_without"
         } else if is_among(takeover::BUGS) {
