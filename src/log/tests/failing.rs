@@ -53,7 +53,7 @@ fn a_failed_sync_is_never_taken_for_a_success() {
 
 /// A follower repeats these until they succeed. After a failed sync they never would, or would prove nothing.
 #[test]
-fn failed_sync_of_a_segment_or_its_folder_takes_directory_offline_whoever_asked() {
+fn any_failed_sync_of_a_segment_or_its_folder_takes_directory_offline() {
     type Work = fn(&Log) -> Result<(), TruncateError>;
     const THEIRS: RemovedTombstones =
         RemovedTombstones { end: Offset(1_000), id: 7, is_mixed: false };
