@@ -165,6 +165,20 @@ pub fn judge(directives: &str) -> Result<(), String> {
     Ok(())
 }
 
+/// Replaces the names of loggers by their targets. A filter would match nothing with `ottla.log=debug`.
+fn with_targets(directives: &str) -> String {
+    let loggers = Levels::default().loggers();
+    let with_target = |directive: &str| {
+        let (name, level) = directive.split_once('=')?;
+        Some(match loggers.get(name)?.as_str() {
+            "" => level.to_owned(),
+            target => format!("{target}={level}"),
+        })
+    };
+    let all = each(directives).map(|it| with_target(it).unwrap_or_else(|| it.to_owned()));
+    all.collect::<Vec<_>>().join(",")
+}
+
 impl Levels {
     fn read(directives: &str) -> Levels {
         let mut levels = Levels::default();
@@ -254,6 +268,7 @@ impl Loggers {
     where
         W: for<'writer> MakeWriter<'writer> + Send + Sync + 'static,
     {
+        let directives = &with_targets(directives);
         let filter = |directives: &str| {
             EnvFilter::builder().parse(for_crates(directives)).map_err(|error| error.to_string())
         };
@@ -495,6 +510,19 @@ pub(crate) mod tests {
                 }
             });
         }
+    }
+
+    #[test]
+    fn directives_take_the_names_of_loggers() {
+        let lines = LogLines::new(LogFormat::Text, Arc::new(SystemClock::new()));
+        let given = "root=warn,ottla.log=debug,ottla::net=trace";
+        let (_, loggers) = Loggers::subscriber(given, lines, io::sink, false).unwrap();
+        let levels = ["root", "ottla.log", "ottla.net"].map(|name| level_of(&loggers, name));
+        assert_eq!(levels, ["WARN", "DEBUG", "TRACE"]);
+        assert_eq!(
+            with_targets("ottla.log=debug,[a{b=1,c}]=off"),
+            "ottla::log=debug,[a{b=1,c}]=off"
+        );
     }
 
     #[test]
