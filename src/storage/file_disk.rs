@@ -77,6 +77,10 @@ impl Disk for FileDisk {
     fn create_dir(&self, path: &Path) -> io::Result<()> {
         match fs::create_dir(path) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => Ok(()),
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+                let why = format!("{} exists, but is no directory", path.display());
+                Err(io::Error::new(error.kind(), why))
+            }
             made => made,
         }
     }
