@@ -635,15 +635,15 @@ impl Log {
     /// the disk, and takes the directory offline so that the controller elects another leader. A
     /// closed log was deleted or has moved away: that its files are missing is not a failure.
     pub(crate) fn poison_because(&self, reason: &str) {
+        self.poison.lock().get_or_insert_with(|| reason.to_owned());
+        let was_poisoned = self.is_poisoned.swap(true, Ordering::AcqRel);
         if self.is_closed.load(Ordering::Acquire) {
             tracing::debug!(log = %self.topic_partition, reason, "the log was closed meanwhile");
-            self.poison.lock().get_or_insert_with(|| reason.to_owned());
-            self.is_poisoned.store(true, Ordering::Release);
             return;
         }
-        tracing::error!(log = %self.topic_partition, reason, "the log takes no more writes");
-        self.poison.lock().get_or_insert_with(|| reason.to_owned());
-        self.is_poisoned.store(true, Ordering::Release);
+        if !was_poisoned {
+            tracing::error!(log = %self.topic_partition, reason, "the log takes no more writes");
+        }
         self.shared.go_offline(&format!("{}: {reason}", self.topic_partition));
     }
 

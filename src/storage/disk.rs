@@ -101,7 +101,7 @@ pub trait Disk: Send + Sync + Debug {
             Err(error) => Err(error),
         }
     }
-    /// Makes the names in a directory durable.
+    /// Makes the names in a directory durable. After an error it is unknown which are.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
     /// Locks the file `path`, which it creates if necessary; `WouldBlock` if another process holds
     /// the lock.
@@ -118,6 +118,13 @@ pub trait Disk: Send + Sync + Debug {
 
     /// Returns the [`Origin`] of a file.
     fn origin(&self, path: &Path) -> io::Result<Origin>;
+
+    /// Fails if a [`Disk::sync_dir`] of `path`, or of a directory below it, has failed. Never fails on a disk
+    /// that does not remember that. Does not wait for the device.
+    fn check_folder_syncs(&self, path: &Path) -> io::Result<()> {
+        let _ = path;
+        Ok(())
+    }
 
     /// Limits the number of open files from now on. Does nothing on a disk that keeps every file
     /// open.

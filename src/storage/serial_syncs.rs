@@ -1,4 +1,4 @@
-//! The syncs of one file. Linux reports a failed write-back to only one of them, and then counts the pages as clean. So a
+//! The syncs of one file or folder. Linux reports a failed write-back to only one of them, and then counts the pages as clean. So a
 //! sync that runs beside or after a failed one succeeds, and proves nothing.
 
 use std::io;

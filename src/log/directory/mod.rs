@@ -363,7 +363,7 @@ impl LogDirectory {
         Ok(renamed)
     }
 
-    fn sync_own(&self) -> Result<(), StorageError> {
+    pub(crate) fn sync_own(&self) -> Result<(), StorageError> {
         let own = &self.shared.path;
         let done = self.shared.disk.sync_dir(own).map_err(StorageError::io("sync", own));
         done.inspect_err(|error| self.shared.offline_if_failed(error))
@@ -387,6 +387,11 @@ impl LogDirectory {
         if self.is_offline() {
             return self.shared.check_writable();
         }
+        // Whoever saw a sync fail may only try again, and would for ever.
+        let checked = self.shared.disk.check_folder_syncs(self.path());
+        checked
+            .map_err(StorageError::io("sync", self.path()))
+            .inspect_err(|error| self.shared.offline_if_failed(error))?;
         self.check_room()?;
         checkpoint(&self.shared, &self.take_changed())?;
         self.shared.empty_trash();

@@ -66,7 +66,8 @@ impl LogDirectory {
         let name = discarded_name(topic_partition, since, random, DirectoryName::FUTURE);
         let path = self.shared.path.join(name);
         let disk = &*self.shared.disk;
-        disk.create_dir_all(&path).map_err(StorageError::io("make", &path))?;
+        disk.create_dir(&path).map_err(StorageError::io("make", &path))?;
+        self.sync_own()?;
         // Durably: without its id the folder is dropped, and the catalog's entry passes for a missing log.
         replace_partition_metadata(disk, &path, topic_id)?;
         let segment = Arc::new(Segment::open(&self.shared.disk, &path, start)?);

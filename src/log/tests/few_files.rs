@@ -10,7 +10,7 @@ use ottla_storage::{BoundedDisk, MemoryCatalog};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{LeaderEpoch, TopicPartition};
 
-fn open(world: &World) -> Arc<LogDirectory> {
+pub(super) fn open(world: &World) -> Arc<LogDirectory> {
     let disk = Arc::new(BoundedDisk::new(Arc::clone(&world.disk) as _, 3));
     let environment = LogEnvironment { disk, ..world.environment() };
     LogDirectory::open(World::options(), environment).unwrap()

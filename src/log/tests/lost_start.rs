@@ -6,7 +6,7 @@ use super::tiering::reopen;
 use super::world::*;
 use crate::trim::start_file::START_FILE;
 use crate::{AppendOrigin, Log, LogDirectory};
-use ottla_storage::{Disk, MemoryCatalog};
+use ottla_storage::{Disk, MemoryCatalog, Operation};
 use ottla_types::{LeaderEpoch, Offset};
 
 /// A log of five segments, after retention has removed one.
@@ -85,6 +85,35 @@ fn start_file_that_cannot_be_restored_leaves_the_directory_online() {
     world.disk.remove_dir_all(log.path()).unwrap();
     assert_eq!(log.delete_old_segments_blocking(START).unwrap(), 0);
     assert!(!directory.is_offline());
+}
+
+/// Nobody waits for that file, but the sync of its folder was also for the names of new segments.
+#[test]
+fn failed_sync_of_the_folder_for_a_restored_start_file_is_not_forgotten() {
+    for is_flushed in [true, false] {
+        let before = World::new();
+        retained(&before).0.close_blocking().unwrap();
+        let world = before.kill();
+        let directory = super::few_files::open(&world);
+        let log = directory.log(&orders()).unwrap();
+        log.set_config(small_segments());
+        world.disk.remove_file(&log.path().join(START_FILE)).unwrap();
+        directory.checkpoint_blocking().unwrap();
+        // The first sync is the file's.
+        world.disk.fail(Operation::Sync, 2);
+        assert_eq!(log.delete_old_segments_blocking(START).unwrap(), 0);
+        assert!(!world.disk.fails_later(Operation::Sync));
+
+        if is_flushed {
+            for _ in 0..30 {
+                log.append_as_leader(batch(3), LeaderEpoch(1), AppendOrigin::Client).unwrap();
+            }
+            log.flush_blocking().expect_err("a power loss could take the new segments");
+        } else {
+            directory.checkpoint_blocking().unwrap_err();
+        }
+        assert!(directory.is_offline());
+    }
 }
 
 #[test]

@@ -92,7 +92,7 @@ impl Log {
     }
 
     /// Writes the file if an older release, Kafka or a full disk has left the log without one. Nothing waits for that, so it
-    /// leaves the disk's reserve alone, and a failure does not poison the log.
+    /// leaves the disk's reserve alone, and a failure does not poison the log. The disk remembers a failed sync of the folder.
     pub(crate) fn restore_start_file(&self, _trimming: &Trimming) {
         let (disk, path) = (&*self.shared.disk, self.path.join(START_FILE));
         if disk.try_exists(&path).unwrap_or(true)

@@ -9,11 +9,15 @@
 //!   If all files are being written, the least recently used one is synced so that it can be
 //!   closed.
 //!
+//! A failed sync is final: every later sync of that handle or that folder fails too.
+//!
 //! - `file`: one handle
+//! - `folder_syncs`: the folders whose sync has failed
 //! - `names`: the names of the files with handles
 //! - `open_files`: the files that are open, and the choice of the next one to close
 
 mod file;
+mod folder_syncs;
 mod names;
 mod open_files;
 #[cfg(test)]
@@ -27,6 +31,7 @@ use parking_lot::RwLockWriteGuard;
 
 use super::disk::{DirEntry, DirLock, Disk, DiskFile, OpenMode, Origin, Space, is_short_of_files};
 use file::{BoundedFile, FileSlot};
+use folder_syncs::FolderSyncs;
 use names::Names;
 use open_files::OpenFiles;
 use ottla_types::TimestampMs;
@@ -48,13 +53,15 @@ struct Files {
     disk: Arc<dyn Disk>,
     names: Names,
     open_files: OpenFiles,
+    folder_syncs: FolderSyncs,
 }
 
 impl BoundedDisk {
     /// Wraps `disk`, with at most `most_open` files open; see [`Disk::keep_open`].
     pub fn new(disk: Arc<dyn Disk>, most_open: usize) -> Self {
         let (names, open_files) = (Names::default(), OpenFiles::new(most_open));
-        Self { files: Arc::new(Files { disk, names, open_files }) }
+        let folder_syncs = FolderSyncs::default();
+        Self { files: Arc::new(Files { disk, names, open_files, folder_syncs }) }
     }
 
     /// The number of open files.
@@ -114,6 +121,8 @@ impl Disk for BoundedDisk {
         if from == to {
             return self.files.disk.rename(from, to);
         }
+        // A failure is kept by name, so another name would hide it.
+        self.files.folder_syncs.check(from)?;
         let change = self.files.names.change(&[from, to]);
         let (moved, replaced) = (change.files_under(from), change.files_under(to));
         let mut replaced_slots = self.files.hold(&replaced)?;
@@ -163,7 +172,12 @@ impl Disk for BoundedDisk {
     }
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
-        self.files.with_room(|| self.files.disk.sync_dir(path))
+        let files = &self.files;
+        files.folder_syncs.run(path, || files.with_room(|| files.disk.sync_dir(path)))
+    }
+
+    fn check_folder_syncs(&self, path: &Path) -> io::Result<()> {
+        self.files.folder_syncs.check(path)
     }
 
     fn lock(&self, path: &Path) -> io::Result<Box<dyn DirLock>> {
