@@ -38,11 +38,22 @@ pub(super) struct FolderStore {
 
 /// The blocking side of the store.
 #[derive(Debug)]
-struct Root(PathBuf);
+struct Root {
+    path: PathBuf,
+    sync_dir: SyncDir,
+}
+
+/// Syncs a folder of objects. No real folder fails on demand, so tests bring their own.
+type SyncDir = fn(&Path) -> io::Result<()>;
 
 impl FolderStore {
     pub fn new(root: &Path, threads: StoreThreads) -> Self {
-        Self { root: Arc::new(Root(root.to_owned())), threads, completing: Mutex::default() }
+        Self::syncing_with(root, threads, |folder| FileDisk.sync_dir(folder))
+    }
+
+    pub(super) fn syncing_with(root: &Path, threads: StoreThreads, sync_dir: SyncDir) -> Self {
+        let root = Arc::new(Root { path: root.to_owned(), sync_dir });
+        Self { root, threads, completing: Mutex::default() }
     }
 
     /// The sole right to complete an upload, until it is dropped. A job that has timed out runs on: a retry beside it could
@@ -71,7 +82,7 @@ impl FolderStore {
             outcome.or_else(|error| {
                 // It may have vanished meanwhile.
                 root.require_marker()?;
-                Err(store_error(&root.0, &error))
+                Err(store_error(&root.path, &error))
             })
         })
     }
@@ -81,10 +92,10 @@ impl ObjectStore for FolderStore {
     fn prepare(&self) -> StoreFuture<()> {
         let root = Arc::clone(&self.root);
         self.threads.run_blocking(move || {
-            root.mark().map_err(|error| match store_error(&root.0, &error) {
+            root.mark().map_err(|error| match store_error(&root.path, &error) {
                 StoreError::NotFound => StoreError::NoBucket(format!(
                     "neither {} nor the folder above it exists",
-                    root.0.display()
+                    root.path.display()
                 )),
                 other => other,
             })
@@ -118,7 +129,7 @@ impl ObjectStore for FolderStore {
         let upload_id = upload_id.to_owned();
         self.run(key, move |root, _| {
             fs::remove_dir_all(root.upload(&upload_id)?)?;
-            FileDisk.sync_dir(&root.0.join(UPLOADS))
+            FileDisk.sync_dir(&root.path.join(UPLOADS))
         })
     }
 
@@ -151,30 +162,30 @@ impl ObjectStore for FolderStore {
 
 impl Root {
     fn mark(&self) -> io::Result<()> {
-        let marker = self.0.join(MARKER);
+        let marker = self.path.join(MARKER);
         if marker.try_exists()? {
             return Ok(());
         }
-        FileDisk.create_dir(&self.0)?;
+        FileDisk.create_dir(&self.path)?;
         FileDisk.open(&marker, OpenMode::Create)?.sync_data()?;
-        FileDisk.sync_dir(&self.0)?;
+        FileDisk.sync_dir(&self.path)?;
         // The broker may have no right to read the folder above; then it has hardly made this one.
-        match self.0.parent().map(|parent| FileDisk.sync_dir(parent)) {
+        match self.path.parent().map(|parent| FileDisk.sync_dir(parent)) {
             Some(Err(error)) if error.kind() != ErrorKind::PermissionDenied => Err(error),
             _ => Ok(()),
         }
     }
 
     fn require_marker(&self) -> Result<(), StoreError> {
-        let root = self.0.display();
-        match self.0.join(MARKER).try_exists() {
+        let root = self.path.display();
+        match self.path.join(MARKER).try_exists() {
             Ok(true) => Ok(()),
-            Ok(false) if self.0.exists() => Err(StoreError::NoBucket(format!(
+            Ok(false) if self.path.exists() => Err(StoreError::NoBucket(format!(
                 "{root} lacks the file {MARKER}: is it mounted? If it is the right folder, create \
                  that file, empty"
             ))),
             Ok(false) => Err(StoreError::NoBucket(format!("{root} does not exist"))),
-            Err(error) => Err(store_error(&self.0, &error)),
+            Err(error) => Err(store_error(&self.path, &error)),
         }
     }
 
@@ -182,18 +193,18 @@ impl Root {
         if !key.is_empty() && key.split('/').any(|name| name.is_empty() || name.starts_with('.')) {
             return Err(invalid(format!("{key:?} is no key")));
         }
-        Ok(self.0.join(key))
+        Ok(self.path.join(key))
     }
 
     /// The folder of an upload. An id of another store's is one that this store does not have.
     fn upload(&self, upload_id: &str) -> io::Result<PathBuf> {
         let is_own = upload_id.len() == 32 && upload_id.bytes().all(|it| it.is_ascii_hexdigit());
-        is_own.then(|| self.0.join(UPLOADS).join(upload_id)).ok_or(ErrorKind::NotFound.into())
+        is_own.then(|| self.path.join(UPLOADS).join(upload_id)).ok_or(ErrorKind::NotFound.into())
     }
 
     fn begin_upload(&self) -> io::Result<String> {
         let upload_id = format!("{:016x}{:016x}", SystemRandom.bits(), SystemRandom.bits());
-        let (uploads, upload) = (self.0.join(UPLOADS), self.upload(&upload_id)?);
+        let (uploads, upload) = (self.path.join(UPLOADS), self.upload(&upload_id)?);
         FileDisk.create_dir(&uploads)?;
         fs::create_dir(&upload)?;
         // The time of the file system, which may be another machine's.
@@ -225,8 +236,9 @@ impl Root {
         }
         self.move_into_place(&data, path)?;
         if let Err(error) = self.sync_folders_of(path) {
-            // A second sync would succeed without making the name durable.
+            // A second sync would succeed without making the name durable, or those of its new folders.
             let _ = fs::remove_file(path);
+            self.remove_empty_folders_of(path);
             return Err(error);
         }
         // What stays is removed as abandoned.
@@ -247,21 +259,25 @@ impl Root {
 
     /// The folders between `path` and the root, the innermost first.
     fn folders_of<'a>(&'a self, path: &'a Path) -> impl Iterator<Item = &'a Path> {
-        path.ancestors().skip(1).take_while(|folder| *folder != self.0)
+        path.ancestors().skip(1).take_while(|folder| *folder != self.path)
     }
 
     /// All of them: whoever has made one may not have synced it yet.
     fn sync_folders_of(&self, path: &Path) -> io::Result<()> {
-        self.folders_of(path).try_for_each(|folder| FileDisk.sync_dir(folder))?;
-        FileDisk.sync_dir(&self.0)
+        self.folders_of(path).try_for_each(self.sync_dir)?;
+        (self.sync_dir)(&self.path)
     }
 
     fn delete(&self, path: &Path) -> io::Result<()> {
         fs::remove_file(path)?;
-        FileDisk.sync_dir(path.parent().unwrap_or(&self.0))?;
-        // As in a bucket, a folder ends with its last object.
-        let _ = self.folders_of(path).try_for_each(fs::remove_dir);
+        FileDisk.sync_dir(path.parent().unwrap_or(&self.path))?;
+        self.remove_empty_folders_of(path);
         Ok(())
+    }
+
+    /// As in a bucket, a folder ends with its last object.
+    fn remove_empty_folders_of(&self, path: &Path) {
+        let _ = self.folders_of(path).try_for_each(fs::remove_dir);
     }
 
     fn list(&self, folder: &str, path: &Path, after: Option<&str>) -> io::Result<Listing> {
@@ -274,7 +290,7 @@ impl Root {
             names.extend(entry?.file_name().into_string());
         }
         names.retain(|name| !name.starts_with('.') && (name != MARKER || !folder.is_empty()));
-        page_of(folder, &names, after, |key| match fs::metadata(self.0.join(key)) {
+        page_of(folder, &names, after, |key| match fs::metadata(self.path.join(key)) {
             Ok(found) if found.is_dir() => Ok(Some(Entry::Folder)),
             Ok(found) => Ok(Some(Entry::Object { size_bytes: found.len() })),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),

@@ -45,6 +45,29 @@ async fn vanished_mount_is_neither_written_to_nor_taken_for_empty() {
     assert_eq!(store.read("c/new", 0..3).await.unwrap(), "new");
 }
 
+/// The next attempt must make them again: its sync could succeed without storing them.
+#[tokio::test]
+async fn failed_sync_takes_back_the_object_and_its_new_folders() {
+    let root = tempfile::tempdir().unwrap();
+    let healthy = folder_at(root.path());
+    healthy.prepare().await.unwrap();
+    put(&*healthy, "c/old/0/object", b"old").await;
+
+    let threads = StoreThreads::start().unwrap();
+    let store = FolderStore::syncing_with(root.path(), threads, |folder| {
+        if folder.ends_with("c") { Err(std::io::Error::other("no sync")) } else { Ok(()) }
+    });
+    let key = "c/new/0/object";
+    let upload_id = store.begin_upload(key).await.unwrap();
+    let tag = store.upload_part(key, &upload_id, 0, Bytes::from_static(b"new")).await.unwrap();
+    let error = store.complete_upload(key, &upload_id, vec![tag.clone()]).await.unwrap_err();
+    assert!(error.to_string().contains("no sync"), "{error}");
+    assert!(!root.path().join("c/new").exists());
+    let again = healthy.complete_upload(key, &upload_id, vec![tag]).await;
+    assert_eq!(again, Err(StoreError::NotFound));
+    assert_eq!(healthy.read("c/old/0/object", 0..3).await.unwrap(), "old");
+}
+
 #[tokio::test]
 async fn only_the_last_name_of_a_path_is_created() {
     let above = tempfile::tempdir().unwrap();
