@@ -103,9 +103,11 @@ impl Log {
         Ok(self.set_removed(&self.trimming.lock(), theirs)?)
     }
 
-    /// True if records below `offset` may have been removed because of later ones.
+    /// True if records below `offset` may have been removed because of later ones. Those may lie in any sealed segment: a
+    /// pass that is interrupted leaves no note, and a crash can lose the note of one that has ended.
     pub fn is_compacted_beyond(&self, offset: Offset) -> bool {
-        self.local_log_start_offset() < offset && offset < self.compacted_end()
+        let is_sealed = self.config().cleanup_compact && offset < self.active().base_offset();
+        self.local_log_start_offset() < offset && (is_sealed || offset < self.compacted_end())
     }
 
     /// The end of what is known to be compacted, here or where it was copied from.

@@ -600,6 +600,15 @@ impl Cluster {
         self.publish();
     }
 
+    /// Gives `orders` one more replica, outside the ISR, and publishes that.
+    pub(super) fn add_replica(&self, node: i32) {
+        self.change_orders(|state| {
+            state.replicas.push(NodeId(node));
+            state.directories.push(self.node(node).directory.directory_id());
+        });
+        self.publish();
+    }
+
     /// Changes the registration of `orders` without publishing it.
     pub(super) fn change(&self, leader: Option<i32>, isr: &[i32]) {
         self.change_orders(|state| {

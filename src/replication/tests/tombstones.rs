@@ -14,7 +14,7 @@ use ottla_topic_config::TopicConfig;
 use ottla_types::clock::SystemClock;
 use ottla_types::{Clock, ErrorCode, Offset};
 
-/// Both replicas have the key `deleted`. Then node 2 is killed, and the leader gets the tombstone.
+/// Both replicas have the key `deleted`. Then node 2 is killed, and the leader gets the tombstone. Node 3 has no replica.
 async fn with_a_follower_that_is_away() -> Cluster {
     let config = TopicConfig {
         segment_bytes: 100,
@@ -23,7 +23,7 @@ async fn with_a_follower_that_is_away() -> Cluster {
         delete_retention: Duration::ZERO,
         ..settings(1)
     };
-    let mut cluster = Cluster::start(2, config).await;
+    let mut cluster = Cluster::start(3, config).await;
     cluster.create("orders", &[1, 2]);
     cluster.until_leading(1).await;
     write(&cluster, "kept", Some(b"1"));
@@ -49,13 +49,16 @@ fn write(cluster: &Cluster, key: &str, value: Option<&[u8]>) {
 
 /// The first pass removes the deleted record, and the second its tombstone.
 async fn compact(cluster: &Cluster) {
+    begin_pass(cluster).await.step(u64::MAX).unwrap();
+}
+
+async fn begin_pass(cluster: &Cluster) -> Cleaning {
     write(cluster, "other", Some(b"1"));
     cluster.until_same(&[1]).await;
     cluster.node(1).directory.checkpoint_blocking().unwrap();
     let limits =
         PassLimits { map_bytes: 1 << 16, load_factor: 0.9, read_bytes: 4 << 10, hash_key: [3, 4] };
-    let mut pass = Cleaning::begin(&cluster.log_on(1), limits, SystemClock::new().wall()).unwrap();
-    pass.step(u64::MAX).unwrap();
+    Cleaning::begin(&cluster.log_on(1), limits, SystemClock::new().wall()).unwrap()
 }
 
 fn rot(cluster: &Cluster, node: i32, base: Offset) {
@@ -106,10 +109,63 @@ async fn rule_tombstones_follower_keeps_its_log_while_the_leader_has_them_all() 
 
 #[tokio::test]
 async fn follower_gets_back_what_it_compacted_for_records_that_an_unclean_election_loses() {
+    for is_interrupted in [false, true] {
+        let mut cluster = with_a_follower_that_is_away().await;
+        let mut pass = begin_pass(&cluster).await;
+        while pass.cleaned().records.read == pass.cleaned().records.kept {
+            pass.step(1).unwrap();
+        }
+        if !is_interrupted {
+            pass.step(u64::MAX).unwrap();
+        }
+        drop(pass);
+        assert_eq!(offsets_on(&cluster, 1), [0, 2, 3]);
+        assert_eq!(cluster.log_on(1).compacted_to() == Offset::ZERO, is_interrupted);
+        cluster.change(Some(2), &[2]);
+        cluster.run(2).await;
+        cluster.publish();
+        eventually("node 1 to be in sync", || cluster.isr().len() == 2).await;
+        assert_eq!(offsets_on(&cluster, 1), [0, 1], "interrupted: {is_interrupted}");
+    }
+}
+
+#[tokio::test]
+async fn copy_of_a_compacted_log_gets_what_it_lacks_for_records_that_an_unclean_election_loses() {
     let mut cluster = with_a_follower_that_is_away().await;
     compact(&cluster).await;
+    cluster.add_replica(3);
+    cluster.until_same(&[1, 3]).await;
+    assert_eq!(offsets_on(&cluster, 3), [0, 2, 3]);
     cluster.change(Some(2), &[2]);
     cluster.run(2).await;
+    cluster.publish();
+    eventually("all to be in sync", || cluster.isr().len() == 3).await;
+    assert_eq!(offsets_on(&cluster, 3), [0, 1]);
+}
+
+#[tokio::test]
+async fn follower_only_truncates_if_an_unclean_election_loses_records_of_its_active_segment() {
+    let mut cluster = with_a_follower_that_is_away().await;
+    cluster.until_same(&[1]).await;
+    cluster.change(Some(2), &[2]);
+    cluster.run(2).await;
+    cluster.publish();
+    eventually("node 1 to be in sync", || cluster.isr().len() == 2).await;
+    assert_eq!(offsets_on(&cluster, 1), [0, 1]);
+    let files = cluster.machine(1).disk.list(Path::new("/data/orders-0")).unwrap();
+    assert!(!files.iter().any(|file| file.name.contains("outdated")), "{files:?}");
+}
+
+#[tokio::test]
+async fn follower_does_not_empty_its_compacted_log_while_it_may_be_elected() {
+    let mut cluster = with_a_follower_that_is_away().await;
+    compact(&cluster).await;
+    cluster.change(Some(2), &[1, 2]);
+    cluster.run(2).await;
+    cluster.publish();
+    eventually("node 1 to ask again and again", || cluster.node(2).fetches.lock().len() > 3).await;
+    assert_eq!(offsets_on(&cluster, 1), [0, 2, 3]);
+    cluster.change(Some(2), &[2]);
     cluster.publish();
     eventually("node 1 to be in sync", || cluster.isr().len() == 2).await;
     assert_eq!(offsets_on(&cluster, 1), [0, 1]);
