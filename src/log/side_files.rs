@@ -14,20 +14,32 @@ impl Log {
         self.shared.with_reserve(write).map_err(|error| self.poison_unless_full(error))
     }
 
-    /// Replaces a file that repeats the catalog, or removes it if the disk is full. Removing segments is what makes room, so
+    /// Replaces a file that repeats the catalog. Returns false if the disk is full: removing segments is what makes room, so
     /// that cannot wait for the file. Blocks.
+    pub(crate) fn write_side_file_unless_full(
+        &self,
+        name: &str,
+        content: &[u8],
+    ) -> Result<bool, StorageError> {
+        match self.write_side_file(name, content) {
+            Err(error @ StorageError::DiskFull(_)) => {
+                ottla_types::reached!("log: a full disk cannot store a side file");
+                tracing::warn!(log = %self.topic_partition, %error, "{name} cannot be written");
+                Ok(false)
+            }
+            written => written.map(|()| true),
+        }
+    }
+
+    /// The same, but a full disk is left without the file. Blocks.
     pub(crate) fn write_or_remove_side_file(
         &self,
         name: &str,
         content: &[u8],
     ) -> Result<(), StorageError> {
-        match self.write_side_file(name, content) {
-            Err(error @ StorageError::DiskFull(_)) => {
-                ottla_types::reached!("log: a full disk cannot store a side file");
-                tracing::warn!(log = %self.topic_partition, %error, "{name} cannot be written");
-                self.remove_side_file(name)
-            }
-            written => written,
+        match self.write_side_file_unless_full(name, content)? {
+            true => Ok(()),
+            false => self.remove_side_file(name),
         }
     }
 

@@ -507,6 +507,27 @@ fn rule_sequences_a_truncation_keeps_the_producers_of_removed_segments() {
 }
 
 #[test]
+fn rule_sequences_a_full_disk_that_keeps_its_segments_keeps_the_earlier_producers() {
+    let world = World::new();
+    let (_directory, log) = one_log(&world);
+    log.set_config(tiered());
+    for records in [idempotent(7, 0, 0, 2)].into_iter().chain((0..20).map(|_| batch(4))) {
+        log.append_as_leader(records, EPOCH, AppendOrigin::Client).unwrap();
+    }
+    log.set_high_watermark(Offset(82));
+    assert!(offload(&log, 35) > 0);
+    let before = ends(&log);
+    world.disk.set_capacity(Some(0));
+    log.set_tiered_end(Some(Offset(65)));
+    log.delete_old_segments_blocking(LATER).expect_err("the new start cannot be written");
+    world.disk.set_capacity(None);
+
+    let (_directory, log) = reopen(&world.kill(), true);
+    assert_eq!(ends(&log), before);
+    assert_is_duplicate(&log, idempotent(7, 0, 0, 2), 0, "after the loss of the catalog");
+}
+
+#[test]
 fn rule_sequences_a_lost_abort_marker_brings_back_the_epoch_and_the_remote_batch() {
     for loses_file in [false, true] {
         let world = World::new();

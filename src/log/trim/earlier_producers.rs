@@ -146,13 +146,27 @@ impl Log {
         base: Offset,
         states: &ProducerStates,
     ) -> Result<(), StorageError> {
-        if states.is_empty() {
-            return self.remove_side_file(PRODUCERS_FILE);
+        match file_content(base, states) {
+            Some(content) => self.write_or_remove_side_file(PRODUCERS_FILE, &content),
+            None => self.remove_side_file(PRODUCERS_FILE),
         }
-        let producers = states
-            .iter()
-            .map(|(id, it)| ObjectProducer { producer_id: id.0, state: producer_entry(it) });
-        let file = EarlierProducers { base_offset: base.0, producers: producers.collect() };
-        self.write_or_remove_side_file(PRODUCERS_FILE, &to_checked_bytes(&file))
     }
+
+    /// The same, before the segments below `base` go. A full disk keeps the old file: that is still right if their removal
+    /// fails too, and is ignored otherwise. The caller has the turn to trim. Blocks.
+    pub(crate) fn advance_earlier_producers(&self, base: Offset) -> Result<(), StorageError> {
+        match file_content(base, &self.producers_below(base)) {
+            Some(content) => self.write_side_file_unless_full(PRODUCERS_FILE, &content).map(drop),
+            None => self.remove_side_file(PRODUCERS_FILE),
+        }
+    }
+}
+
+/// `None` if there are no producers.
+fn file_content(base: Offset, states: &ProducerStates) -> Option<Vec<u8>> {
+    let producers = states
+        .iter()
+        .map(|(id, it)| ObjectProducer { producer_id: id.0, state: producer_entry(it) });
+    let file = EarlierProducers { base_offset: base.0, producers: producers.collect() };
+    (!states.is_empty()).then(|| to_checked_bytes(&file))
 }

@@ -72,7 +72,7 @@ impl Log {
         removed.truncate(removed.partition_point(|segment| segment.next_offset() <= offset));
         let base = self.segments.load()[removed.len()].base_offset();
         if !removed.is_empty() {
-            self.store_earlier_producers(base, &self.producers_below(base))?;
+            self.advance_earlier_producers(base)?;
         }
         let start_file = StartFile::new(starts, base, &self.epochs.read());
         if start_file != self.start_file() {
