@@ -77,6 +77,8 @@ pub struct History {
     reign_seen: (u64, Offset),
     /// The end of what any replica has compacted. A replica with a new disk copies that as it is now.
     compacted_to: Offset,
+    /// The end of the sealed segments of a compacted topic. An interrupted pass may have rewritten them without a note.
+    sealed_to: Offset,
     /// Some replica lacks tombstones up to here.
     removed_end: Offset,
 }
@@ -93,6 +95,12 @@ struct Known {
     crc: u32,
     has_data: bool,
     written: Option<Written>,
+}
+
+impl Known {
+    fn has_place_of(self, other: Known) -> bool {
+        (self.base, self.next, self.epoch) == (other.base, other.next, other.epoch)
+    }
 }
 
 /// The part of a committed batch that is the same in every cluster.
@@ -164,6 +172,7 @@ impl History {
             mirrored_end: None,
             reign_seen: (0, Offset::ZERO),
             compacted_to: Offset::ZERO,
+            sealed_to: Offset::ZERO,
             removed_end: Offset::ZERO,
         }
     }
@@ -206,6 +215,12 @@ impl History {
         }
         if self.mirrored_end.is_none() && log.compacted_to() > log.local_log_start_offset() {
             self.compacted_to = self.compacted_to.max(log.compacted_to());
+        }
+        if ends.end > self.sealed_to
+            && self.may_compact(&log)
+            && let Some(last) = log.sealed_segments().last()
+        {
+            self.sealed_to = self.sealed_to.max(last.next_offset());
         }
         self.removed_end = self.removed_end.max(log.removed_tombstones().end);
         let process = Arc::downgrade(moment.server);
@@ -397,15 +412,19 @@ impl History {
         registered.is_some_and(|broker| !broker.fenced) && moment.now - since <= LONGEST_SESSION
     }
 
+    /// Only sealed segments are compacted, and a mirrored topic only by its source.
+    fn may_compact(&self, log: &Log) -> bool {
+        log.segment_count() > 1
+            && self.mirrored_end.is_none()
+            && (log.config().cleanup_compact || self.name.topic.as_str() == TABLE)
+    }
+
     /// Compares the committed records of a replica with those of others. Returns the offset up to
     /// which it did.
     fn compare(&mut self, log: &Log, ends: Ends, compared: Offset) -> Result<Offset, String> {
         let mut from =
             compared.min(ends.end).max(log.local_log_start_offset()).max(self.compacted_to);
-        // Only the source compacts a mirrored topic.
-        let is_compacted = (log.config().cleanup_compact || self.name.topic.as_str() == TABLE)
-            && log.segment_count() > 1
-            && self.mirrored_end.is_none();
+        let is_compacted = self.may_compact(log);
         while from < ends.high_watermark && !is_compacted {
             // Rotten records are not this check's concern.
             let Ok(slice) = log.read(from, ends.high_watermark, 1 << 20, true) else { break };
@@ -434,6 +453,11 @@ impl History {
         let before = at.checked_sub(1).map(|before| self.batches[before]);
         match self.batches.get(at).copied() {
             Some(known) if known == batch => return Ok(()),
+            // Compaction takes records out of a batch, but leaves its offsets and its epoch.
+            Some(known) if batch.next <= self.sealed_to && known.has_place_of(batch) => {
+                self.compacted_to = self.compacted_to.max(batch.next);
+                return Ok(());
+            }
             Some(known) if known.base < batch.next => {
                 return Err(format!("has {batch:?}, and others have {known:?}"));
             }
