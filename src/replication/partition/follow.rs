@@ -329,7 +329,7 @@ impl Partition {
         if self.with_follower(|state, _| state.is_to_make(cut)) != Some(true) {
             return;
         }
-        if state.is_none() && self.among_remote(cut).is_some() || self.must_leave_isr_before(cut) {
+        if state.is_none() && self.among_remote(cut).is_some() {
             let now = self.node.clock.monotonic();
             return self.with_follower(|state, _| state.failed(now)).unwrap_or_default();
         }
@@ -342,18 +342,6 @@ impl Partition {
         if let (Err(error), Some(())) = (made, done) {
             tracing::error!(partition = %self.topic_partition, %error, "cannot truncate the log");
         }
-    }
-
-    /// True if the log is emptied instead. Compaction may have removed earlier values because of the committed records that
-    /// go now, and the leader may still have those values.
-    fn must_copy_again(&self, cut: Cut) -> bool {
-        let log = self.log();
-        matches!(cut, Cut::To(offset) if offset < log.high_watermark() && log.is_compacted_beyond(offset))
-    }
-
-    /// A member of the ISR may be elected, so it does not empty its log. It lags, so its leader will drop it.
-    pub(super) fn must_leave_isr_before(&self, cut: Cut) -> bool {
-        self.is_in_sync() && self.must_copy_again(cut)
     }
 
     /// The caller holds the turn to change the role.
@@ -387,12 +375,19 @@ impl Partition {
         }
         // The log may have stopped being tiered meanwhile.
         let state = state.filter(|it| it.producers.is_some() && self.among_remote(cut).is_some());
+        // A replica that may be elected keeps what it can. After an unclean election no follower is eligible.
+        let may_empty = self.with_follower(|state, _| state.is_eligible) == Some(false);
         match (cut, state) {
             (Cut::To(_), Some(state)) => {
                 let log_start = self.log().log_start_offset();
                 self.log().start_behind_remote(RemoteStart { log_start, ..state }).await
             }
-            (Cut::To(_), None) if self.must_copy_again(cut) => {
+            // Compaction has removed earlier values because of the records that go now. The leader may still have them.
+            (Cut::To(offset), None)
+                if may_empty
+                    && offset < high_watermark
+                    && self.log().is_compacted_beyond(offset) =>
+            {
                 self.log().empty_to_copy_again().await
             }
             (Cut::To(offset), None) => self.log().truncate_to(offset).await,

@@ -62,8 +62,8 @@ impl Partition {
             }
             _ => return,
         };
-        // That has to ask remote storage, or to wait, so it is left to the fetcher. It would free nothing: the segments are set aside.
-        if self.among_remote(cut).is_some() || self.must_leave_isr_before(cut) {
+        // That has to ask remote storage, so it is left to the fetcher. It would free nothing: the segments are set aside.
+        if self.among_remote(cut).is_some() {
             return;
         }
         self.truncate_as_follower(cut, None).await.unwrap_or_else(|error| {

@@ -158,17 +158,17 @@ async fn follower_only_truncates_if_an_unclean_election_loses_records_of_its_act
 
 #[tokio::test]
 async fn follower_does_not_empty_its_compacted_log_while_it_may_be_elected() {
-    let mut cluster = with_a_follower_that_is_away().await;
-    compact(&cluster).await;
-    cluster.change(Some(2), &[1, 2]);
-    cluster.run(2).await;
-    cluster.publish();
-    eventually("node 1 to ask again and again", || cluster.node(2).fetches.lock().len() > 3).await;
-    assert_eq!(offsets_on(&cluster, 1), [0, 2, 3]);
-    cluster.change(Some(2), &[2]);
-    cluster.publish();
-    eventually("node 1 to be in sync", || cluster.isr().len() == 2).await;
-    assert_eq!(offsets_on(&cluster, 1), [0, 1]);
+    for is_in_isr in [true, false] {
+        let mut cluster = with_a_follower_that_is_away().await;
+        compact(&cluster).await;
+        cluster.change(Some(2), &[1, 2]);
+        if !is_in_isr {
+            cluster.leave_eligible(&[1]);
+        }
+        cluster.run(2).await;
+        eventually("the truncation", || cluster.log_on(1).log_end_offset() == Offset(2)).await;
+        assert_eq!(offsets_on(&cluster, 1), [0], "in the ISR: {is_in_isr}");
+    }
 }
 
 #[tokio::test]
