@@ -77,7 +77,7 @@ pub struct History {
     reign_seen: (u64, Offset),
     /// The end of what any replica has compacted. A replica with a new disk copies that as it is now.
     compacted_to: Offset,
-    /// The end of the sealed segments of a compacted topic. An interrupted pass may have rewritten them without a note.
+    /// The end of what a compacted topic has committed and sealed. An interrupted pass may have rewritten that without a note.
     sealed_to: Offset,
     /// Some replica lacks tombstones up to here.
     removed_end: Offset,
@@ -98,8 +98,11 @@ struct Known {
 }
 
 impl Known {
-    fn has_place_of(self, other: Known) -> bool {
+    /// Compaction takes records out of a batch, and the producer out of an empty one. It leaves offsets and epoch.
+    fn differs_by_compaction(self, other: Known) -> bool {
+        let is_bare = |batch: Known| !batch.has_data && batch.written.is_none();
         (self.base, self.next, self.epoch) == (other.base, other.next, other.epoch)
+            && (self.written == other.written || is_bare(self) || is_bare(other))
     }
 }
 
@@ -216,11 +219,11 @@ impl History {
         if self.mirrored_end.is_none() && log.compacted_to() > log.local_log_start_offset() {
             self.compacted_to = self.compacted_to.max(log.compacted_to());
         }
-        if ends.end > self.sealed_to
+        if ends.high_watermark > self.sealed_to
             && self.may_compact(&log)
             && let Some(last) = log.sealed_segments().last()
         {
-            self.sealed_to = self.sealed_to.max(last.next_offset());
+            self.sealed_to = self.sealed_to.max(last.next_offset().min(ends.high_watermark));
         }
         self.removed_end = self.removed_end.max(log.removed_tombstones().end);
         let process = Arc::downgrade(moment.server);
@@ -453,8 +456,7 @@ impl History {
         let before = at.checked_sub(1).map(|before| self.batches[before]);
         match self.batches.get(at).copied() {
             Some(known) if known == batch => return Ok(()),
-            // Compaction takes records out of a batch, but leaves its offsets and its epoch.
-            Some(known) if batch.next <= self.sealed_to && known.has_place_of(batch) => {
+            Some(known) if batch.next <= self.sealed_to && known.differs_by_compaction(batch) => {
                 self.compacted_to = self.compacted_to.max(batch.next);
                 return Ok(());
             }
