@@ -10,7 +10,11 @@ use parking_lot::Mutex;
 
 use ottla_types::{Monotonic, NodeId};
 
-/// A node that was not heard for this long does not count.
+/// A node that was not heard for this long does not count. It may be dead, or no voter, and nothing corrects its estimate.
+/// That would slow this node's elections alone, and a candidate with a shorter log would always be a term ahead.
+const SILENT: Duration = Duration::from_secs(2);
+
+/// After this time the estimate of a silent node begins anew.
 const FORGOTTEN: Duration = Duration::from_secs(30);
 
 /// If no answer comes for this long, the connection was cut or one of the nodes was paused.
@@ -90,7 +94,8 @@ impl RoundTrips {
         to.entry(node)
             .and_modify(|known| known.note(sent, now))
             .or_insert_with(|| Estimate::first(now.since(sent), now));
-        let longest = to.values().map(Estimate::most).max().unwrap_or(UNKNOWN);
+        let answering = to.values().filter(|known| now.since(known.at) < SILENT);
+        let longest = answering.map(Estimate::most).max().unwrap_or(UNKNOWN);
         self.longest_us.store(micros(longest), Ordering::Relaxed);
     }
 
@@ -128,6 +133,19 @@ mod tests {
         assert!(trips.longest() < ms(120), "{:?}", trips.longest());
         note(1, 1, 40_000);
         assert!(trips.longest() < ms(5), "node 2 is gone: {:?}", trips.longest());
+    }
+
+    #[test]
+    fn slow_node_counts_only_while_it_answers() {
+        let (trips, ms) = (RoundTrips::default(), |ms| Monotonic(Duration::from_millis(ms)));
+        let longest_at = |at| {
+            trips.note(NodeId(1), ms(at - 1), ms(at));
+            trips.longest().as_millis()
+        };
+        trips.note(NodeId(2), ms(200), ms(1_000));
+        assert_eq!([1_000, 2_900, 3_000].map(longest_at), [2_400, 2_400, 2]);
+        trips.note(NodeId(2), ms(1_000), ms(9_000));
+        assert_eq!(longest_at(9_000), 2_400, "the estimate has outlasted the cut");
     }
 
     #[test]
