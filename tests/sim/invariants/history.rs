@@ -498,11 +498,19 @@ impl History {
 
     /// Checks that a client was told the truth. If the leader is gone since the last look, nobody
     /// saw how far it had got.
-    pub fn check(&self, response: &ClientResponse, flushed: bool, step: u64) -> Result<(), String> {
+    pub fn check(
+        &self,
+        response: &ClientResponse,
+        machine: Option<&str>,
+        flushed: bool,
+        step: u64,
+    ) -> Result<(), String> {
         let (name, committed) = (&self.name, self.committed);
-        // What the leader before has told may come shortly after the first look at its successor.
+        // What the leader before has told may come shortly after the first look at its successor, or be read much later.
         let (seen, inherited) = self.reign_seen;
-        let is_old = step <= seen + ON_THE_WAY && response.offset() < inherited;
+        let before = self.leaders_by_epoch.values().rev().nth(1);
+        let is_late = machine.zip(before).is_some_and(|(it, (node, _))| it == format!("n{node}"));
+        let is_old = (step <= seen + ON_THE_WAY || is_late) && response.offset() < inherited;
         let leaders = self.leaders_by_epoch.values().rev().take(if is_old { 2 } else { 1 });
         let mut leaders = leaders.map(|(node, _)| self.replicas.get(node));
         if leaders.any(|leader| leader.is_none_or(|replica| replica.step != step)) {

@@ -146,9 +146,9 @@ impl Invariants {
         if let (Some(slow), Some(term)) = (&mut self.slow_disks, self.controllers.keys().last()) {
             slow.look(machines, *term, now)?;
         }
-        for response in self.responses.take() {
+        for (response, machine) in self.responses.take() {
             if let Some(history) = self.histories.get(&response.key()) {
-                history.check(&response, self.flushed, self.steps)?;
+                history.check(&response, machine.as_deref(), self.flushed, self.steps)?;
             }
         }
         if let Some(image) = self.metadata.newest().filter(|_| self.fills) {

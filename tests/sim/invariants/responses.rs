@@ -31,24 +31,30 @@ impl ClientResponse {
     }
 }
 
-/// The statements since `take` was last called.
+/// The statements since `take` was last called. Those that a client may have read late have the machine that made them.
 #[derive(Debug, Default)]
-pub struct Responses(Mutex<Vec<ClientResponse>>);
+pub struct Responses(Mutex<Vec<(ClientResponse, Option<String>)>>);
 
 impl Responses {
     /// Notes that the record at that offset was acknowledged with acks=all.
     pub fn acknowledged(&self, topic: Uuid, partition: i32, offset: i64) {
+        self.acknowledged_by(None, topic, partition, offset);
+    }
+
+    /// The same, for a client that leaves responses unread while it waits for something else.
+    pub fn acknowledged_by(&self, machine: Option<&str>, topic: Uuid, partition: i32, offset: i64) {
         let key = (TopicId(topic), PartitionId(partition));
-        self.0.lock().push(ClientResponse::Acknowledged(key, Offset(offset)));
+        let response = ClientResponse::Acknowledged(key, Offset(offset));
+        self.0.lock().push((response, machine.map(str::to_owned)));
     }
 
     /// Notes that a consumer was given the record at that offset.
     pub fn read(&self, topic: Uuid, partition: i32, offset: i64) {
         let key = (TopicId(topic), PartitionId(partition));
-        self.0.lock().push(ClientResponse::Read(key, Offset(offset)));
+        self.0.lock().push((ClientResponse::Read(key, Offset(offset)), None));
     }
 
-    pub(super) fn take(&self) -> Vec<ClientResponse> {
+    pub(super) fn take(&self) -> Vec<(ClientResponse, Option<String>)> {
         std::mem::take(&mut *self.0.lock())
     }
 }

@@ -284,11 +284,17 @@ impl Producer {
             }
         };
         if let Some(pending) = lane.pending.remove(place) {
-            self.acknowledge(topic_id, &pending, acknowledged.flatten());
+            self.acknowledge(&address, topic_id, &pending, acknowledged.flatten());
         }
     }
 
-    fn acknowledge(&self, topic_id: Uuid, pending: &Pending, base_offset: Option<Offset>) {
+    fn acknowledge(
+        &self,
+        by: &HostPort,
+        topic_id: Uuid,
+        pending: &Pending,
+        base_offset: Option<Offset>,
+    ) {
         let (recorder, partition) = (&self.around.recorder, pending.batch.partition);
         recorder.answered();
         for (place, nth) in pending.places.iter().zip(0..) {
@@ -297,7 +303,8 @@ impl Producer {
         }
         let count = i64::try_from(pending.places.len()).unwrap_or(1);
         if let Some(base_offset) = base_offset {
-            self.around.responses.acknowledged(topic_id, partition, base_offset.plus(count - 1).0);
+            let last = base_offset.plus(count - 1).0;
+            self.around.responses.acknowledged_by(Some(&by.host), topic_id, partition, last);
         }
         let (first, count) = (pending.batch.values[0], pending.places.len());
         let what = format_args!("{first} and on, {count} to {TOPIC}-{partition}: {base_offset:?}");
