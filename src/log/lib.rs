@@ -86,6 +86,7 @@ pub use integrity::finding::Finding;
 pub use integrity::mend::{MendStep, Mending};
 pub use integrity::scrubbed::ScrubProgress;
 pub use integrity::verify::SegmentCheck;
+pub use known::basis::CompactionBasis;
 pub use known::epochs::{EpochEnd, EpochFingerprint, EpochStart};
 pub use known::incidents::{Incident, IncidentKind, KEPT_INCIDENTS};
 pub use known::index::FoundByTime;

@@ -19,6 +19,7 @@ use crate::error::StorageError;
 use crate::flush::flush_timers::FlushTimers;
 use crate::flush::progress::{Flushes, NameSyncs};
 use crate::integrity::finding::Rot;
+use crate::known::basis::CompactionBasis;
 use crate::known::epochs::{EpochEnd, EpochFingerprint, EpochHistory, EpochStart};
 use crate::known::incidents::{Incident, IncidentKind, Incidents};
 use crate::known::owner::LogOwner;
@@ -188,6 +189,10 @@ pub struct Log {
     pub(crate) compaction_pauses: AtomicU64,
     /// Held while segments that lack more tombstones are published.
     pub(crate) removed: Mutex<RemovedTombstones>,
+    /// As it is stored. See [`Log::compaction_basis`].
+    pub(crate) basis: Mutex<CompactionBasis>,
+    /// See [`Log::demanded_repairs`].
+    pub(crate) demanded_repairs: AtomicU64,
     /// See [`Log::is_stand_in`].
     pub(crate) is_stand_in: AtomicBool,
     /// Its entry in [`DirectoryShared::log_ends`].
@@ -221,6 +226,7 @@ pub(crate) struct LogParts {
     pub(crate) recovery_point: Offset,
     pub(crate) compacted: Offset,
     pub(crate) removed: RemovedTombstones,
+    pub(crate) basis: CompactionBasis,
     /// Sorted by base offset; never empty.
     pub(crate) segments: Vec<Arc<Segment>>,
     pub(crate) epochs: EpochHistory,
@@ -252,6 +258,7 @@ impl LogParts {
             recovery_point: Offset::ZERO,
             compacted: Offset::ZERO,
             removed: RemovedTombstones::default(),
+            basis: CompactionBasis::default(),
             segments: vec![segment],
             epochs: EpochHistory::default(),
             transactions: Transactions::default(),
@@ -356,6 +363,8 @@ impl Log {
             is_copied: AtomicBool::new(false),
             compaction_pauses: AtomicU64::new(0),
             removed: Mutex::new(parts.removed),
+            basis: Mutex::new(parts.basis),
+            demanded_repairs: AtomicU64::new(0),
             is_stand_in: AtomicBool::new(parts.is_stand_in),
             end_entry: EntryPosition::default(),
             recovery: parts.summary,

@@ -10,7 +10,7 @@ use smallvec::SmallVec;
 
 use super::gathered::{FetchSpec, Gathered};
 use super::idle::IdleWatch;
-use super::partition::{FetchPartition, FetchedPartition, Fingerprints, Partition, Produced};
+use super::partition::{Comparisons, FetchPartition, FetchedPartition, Partition, Produced};
 use super::replicas::Replicas;
 use super::waiters::{Interest, Waiter, WaiterKey};
 use ottla_types::{ErrorCode, LeaderEpoch, Monotonic};
@@ -60,14 +60,14 @@ impl Replicas {
         idle: Option<&IdleWatch>,
         join: impl FnMut(&[usize]) -> Vec<FetchPartition>,
     ) -> Vec<FetchedPartition> {
-        self.fetch_comparing(spec, Fingerprints::new(), idle, join).await
+        self.fetch_comparing(spec, Comparisons::new(), idle, join).await
     }
 
-    /// Does the same, and reports a divergence where a follower's fingerprint differs.
+    /// Does the same, and reports a divergence that only a follower's [`crate::Comparison`] shows.
     pub async fn fetch_comparing(
         &self,
         mut spec: FetchSpec,
-        fingerprints: Fingerprints,
+        comparisons: Comparisons,
         idle: Option<&IdleWatch>,
         mut join: impl FnMut(&[usize]) -> Vec<FetchPartition>,
     ) -> Vec<FetchedPartition> {
@@ -76,7 +76,7 @@ impl Replicas {
         let mut joining = std::mem::take(&mut spec.partitions);
         let waits = !spec.max_wait.is_zero() && (!joining.is_empty() || idle.is_some());
         let since = self.context.clock.monotonic();
-        let mut gathered = Gathered::new(&spec, spec.reader(since, fingerprints), &*self.offload);
+        let mut gathered = Gathered::new(&spec, spec.reader(since, comparisons), &*self.offload);
         let (waiter, mut entered) = (Arc::new(Waiter::default()), Entered::default());
         let mut moved = Vec::new();
         loop {
@@ -149,7 +149,7 @@ impl Replicas {
     /// Answers a fetch with what is at hand. It does not even wait for remote storage.
     pub async fn fetch_at_hand(&self, mut spec: FetchSpec) -> Vec<FetchedPartition> {
         let partitions = std::mem::take(&mut spec.partitions);
-        let reader = spec.reader(self.context.clock.monotonic(), Fingerprints::new());
+        let reader = spec.reader(self.context.clock.monotonic(), Comparisons::new());
         let mut gathered = Gathered::new(&spec, reader, &*self.offload);
         for wanted in partitions {
             let found = self.partition(&wanted.topic_partition);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::partition::{
-    FetchPartition, FetchedPartition, Fingerprints, Isolation, Partition, ReadLimits, Reader,
+    Comparisons, FetchPartition, FetchedPartition, Isolation, Partition, ReadLimits, Reader,
 };
 use super::waiters::Interest;
 use ottla_log::ReadMode;
@@ -46,10 +46,10 @@ pub struct FetchSpec {
 
 impl FetchSpec {
     /// The reader, whose fetch came at `since`. A fetch that has waited shows no newer progress than that.
-    pub(super) fn reader(&self, since: Monotonic, fingerprints: Fingerprints) -> Reader {
+    pub(super) fn reader(&self, since: Monotonic, comparisons: Comparisons) -> Reader {
         match self.replica {
             Some((node, broker_epoch)) => {
-                Reader::Follower { node, broker_epoch, since, fingerprints: Arc::new(fingerprints) }
+                Reader::Follower { node, broker_epoch, since, comparisons: Arc::new(comparisons) }
             }
             None => Reader::Consumer {
                 isolation: self.isolation,

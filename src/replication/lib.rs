@@ -90,7 +90,7 @@ pub use idle::IdleWatch;
 pub use options::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, ReplicaOptions, Session};
 pub use ottla_log::SourceRecords;
 pub use partition::{
-    CurrentLeader, FetchPartition, FetchedPartition, Fingerprints, FollowedLog,
+    Comparison, Comparisons, CurrentLeader, FetchPartition, FetchedPartition, FollowedLog,
     FollowerDescription, Isolation, ListOffset, ListOffsetCaller, ListedOffset, MirrorError,
     MirrorPosition, Movements, Partition, PartitionDescription, ProduceError, Produced, Sealing,
 };

@@ -25,6 +25,7 @@ impl Log {
 
     fn begin(&self, epoch: LeaderEpoch) -> Result<(), StorageError> {
         self.end_copy()?;
+        self.give_up_unreached_basis()?;
         let _writer = self.writer.lock();
         self.check_open()?;
         self.epochs.write().begin(epoch, self.log_end_offset());

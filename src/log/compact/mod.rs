@@ -5,6 +5,7 @@
 //! - `pause`: stops passes while somebody reads the whole log
 //! - `reader`: reads a segment batch by batch
 //! - `removed`: tells those who copy the log that tombstones are gone
+//! - `basis`: finds out that an election has lost records which had superseded others
 //!
 //! Pure:
 //! - `range`: selects the part of a log to compact, how urgent that is, and the segments to merge
@@ -28,6 +29,7 @@
 //! 5. `log::replace` puts each new file in the place of the old segments, safely across crashes.
 //! 6. The catalog stores how far the log is compacted. A truncation lowers that offset.
 
+mod basis;
 pub(crate) mod batch;
 pub(crate) mod decide;
 pub(crate) mod hash;

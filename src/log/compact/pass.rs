@@ -12,6 +12,7 @@ use crate::compact::offset_map::OffsetMap;
 use crate::compact::range::{Cleanable, Sealed, groups};
 use crate::compact::reader::BatchReader;
 use crate::error::{ReadError, ReplaceError, StorageError};
+use crate::known::basis::CompactionBasis;
 use crate::known::producers::ProducerState;
 use crate::partition_log::Log;
 use crate::replace::ReplacementFile;
@@ -135,6 +136,7 @@ struct Mapping {
 #[derive(Debug)]
 struct Writing {
     decision: Decision,
+    basis: CompactionBasis,
     /// That of the batch before.
     epoch: Option<LeaderEpoch>,
     end: Offset,
@@ -293,6 +295,7 @@ impl Cleaning {
 
     fn begin_writing(&mut self, mapping: Mapping) -> Result<Stage, CleanError> {
         // A transaction's records replace older ones, and its commit marker may lie beyond the recovery point.
+        let basis = self.log.basis_at(self.log.high_watermark());
         self.log.flush_blocking()?;
         let Mapping { map, producers, .. } = mapping;
         self.cleaned.keys = map.key_count() as u64;
@@ -317,6 +320,7 @@ impl Cleaning {
                 producers: log.producer_states().into_iter().map(last).collect(),
                 passed: Passed::new(aborted),
             },
+            basis,
             epoch: None,
             end,
             groups: groups.into_iter().map(|group| sealed[group].to_vec()).collect(),
@@ -389,6 +393,7 @@ impl Cleaning {
         let gone = writing.decision.passed.take_gone();
         if group.changed || !gone.is_empty() {
             group.file.forget_aborted(gone);
+            group.file.basis = writing.basis;
             group.file.compacted_by = Some(Arc::clone(&self.config));
             let replaced = self.log.replace_segments(&group.old, group.file)?;
             self.cuts = replaced.cuts;

@@ -5,11 +5,14 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use crate::error::{StorageError, TruncateError};
+use crate::error::{MendError, StorageError, TruncateError};
+use crate::known::basis::CompactionBasis;
 use crate::known::removed::RemovedTombstones;
 use crate::partition_log::{DirectoryShared, Log, Trimming};
 use crate::stored::format::{from_checked_bytes, to_checked_bytes};
+use ottla_protocol::own::compaction_basis::Basis;
 use ottla_protocol::own::removed_tombstones::Removed;
 use ottla_storage::offload;
 use ottla_types::Offset;
@@ -21,6 +24,7 @@ ottla_protocol::message! {
     pub message RemovedFile (flexible 0) {
         removed: Removed [0..];
         is_mixed: bool [0..];
+        basis: Basis [0.., tag 0];
     }
 }
 
@@ -29,14 +33,16 @@ impl RemovedTombstones {
     pub(crate) fn read(
         shared: &DirectoryShared,
         folder: &Path,
-    ) -> Result<Option<Self>, StorageError> {
+    ) -> Result<Option<(Self, CompactionBasis)>, StorageError> {
         let path = folder.join(REMOVED_FILE);
         let content = shared.disk.read(&path).map_err(StorageError::io("read", &path))?;
         let file = from_checked_bytes::<RemovedFile>(&content);
         if file.is_none() {
             tracing::warn!(path = %path.display(), "the file is corrupt: any committed tombstone counts as removed");
         }
-        Ok(file.map(|file| Self { is_mixed: file.is_mixed, ..Self::from_field(&file.removed) }))
+        Ok(file.map(|RemovedFile { removed, is_mixed, basis }| {
+            (Self { is_mixed, ..Self::from_field(&removed) }, CompactionBasis::from_field(&basis))
+        }))
     }
 
     /// For a log without a valid file, such as one that Kafka or 0.3.0 has compacted. The id is the same after each start.
@@ -51,17 +57,29 @@ impl Log {
         *self.removed.lock()
     }
 
-    /// Notes that a repair has replaced all compacted segments by those of one other replica. Blocks.
-    pub fn end_repair_blocking(&self) -> Result<(), StorageError> {
-        let trimming = self.trimming.lock();
-        self.set_removed(
-            &trimming,
-            RemovedTombstones { is_mixed: false, ..self.removed_tombstones() },
-        )
+    /// Counts the calls of [`Log::truncate_and_repair`].
+    pub fn demanded_repairs(&self) -> u64 {
+        self.demanded_repairs.load(Ordering::Acquire)
     }
 
-    /// True if records of a log that lacks `theirs` can be appended. Otherwise [`Log::prepare_to_copy`] comes first.
-    pub fn may_copy(&self, theirs: RemovedTombstones) -> bool {
+    /// Notes that a repair has replaced all compacted segments by those of one other replica. It began when `demanded` was
+    /// the count of demanded repairs. Blocks.
+    pub fn end_repair_blocking(&self, demanded: u64) -> Result<(), MendError> {
+        let trimming = self.trimming.lock();
+        if demanded != self.demanded_repairs() {
+            return Err(MendError::NotYet("the log was truncated meanwhile"));
+        }
+        let removed = RemovedTombstones { is_mixed: false, ..self.removed_tombstones() };
+        Ok(self.set_removed(&trimming, removed)?)
+    }
+
+    /// True if records of a log that lacks `theirs`, and has `basis`, can be appended. Otherwise [`Log::prepare_to_copy`]
+    /// comes first.
+    pub fn may_copy(&self, theirs: RemovedTombstones, basis: CompactionBasis) -> bool {
+        self.gets_all_tombstones(theirs) && self.basis_to_inherit(basis).is_none()
+    }
+
+    fn gets_all_tombstones(&self, theirs: RemovedTombstones) -> bool {
         let ours = self.removed_tombstones();
         ours == theirs || ours.end.max(theirs.end) <= self.log_end_offset()
     }
@@ -70,10 +88,14 @@ impl Log {
     pub async fn prepare_to_copy(
         self: &Arc<Self>,
         theirs: RemovedTombstones,
+        basis: CompactionBasis,
         start: Offset,
     ) -> Result<(), TruncateError> {
         let log = Arc::clone(self);
-        let job = move || log.prepare_to_copy_blocking(theirs, start);
+        let job = move || {
+            log.prepare_to_copy_blocking(theirs, start)?;
+            Ok(log.inherit_basis(basis)?)
+        };
         offload(&*self.shared.offload, job).await.map_err(StorageError::from)?
     }
 
@@ -82,6 +104,9 @@ impl Log {
         theirs: RemovedTombstones,
         start: Offset,
     ) -> Result<(), TruncateError> {
+        if self.gets_all_tombstones(theirs) {
+            return Ok(());
+        }
         if theirs.end <= self.log_end_offset() {
             return Ok(self.end_copy()?);
         }
@@ -103,29 +128,9 @@ impl Log {
         Ok(self.set_removed(&self.trimming.lock(), theirs)?)
     }
 
-    /// True if records below `offset` may have been removed because of later ones. Those may lie in any sealed segment: a
-    /// pass that is interrupted leaves no note, and a crash can lose the note of one that has ended.
-    pub fn is_compacted_beyond(&self, offset: Offset) -> bool {
-        let is_sealed = self.config().cleanup_compact && offset < self.active().base_offset();
-        self.local_log_start_offset() < offset && (is_sealed || offset < self.compacted_end())
-    }
-
     /// The end of what is known to be compacted, here or where it was copied from.
     pub fn compacted_end(&self) -> Offset {
         self.compacted_to().max(self.removed_tombstones().end)
-    }
-
-    /// Sets the whole log aside and empties it, in the place of a truncation into its compacted part.
-    pub async fn empty_to_copy_again(self: &Arc<Self>) -> Result<(), TruncateError> {
-        let log = Arc::clone(self);
-        let job = move || {
-            log.keep_outdated()?;
-            log.begin_anew_because(
-                log.log_start_offset(),
-                "the leader lacks records that were compacted here",
-            )
-        };
-        offload(&*self.shared.offload, job).await.map_err(StorageError::from)?
     }
 
     /// Notes that no tombstone will be missing from the log's end on. Blocks if a copy was unfinished.
@@ -149,14 +154,15 @@ impl Log {
         let id = self.shared.random.bits().cast_signed();
         let removed =
             RemovedTombstones { end: end.max(self.removed_tombstones().end), id, is_mixed };
-        self.store_removed(trimming, removed).map(|()| removed)
+        let basis = *self.basis.lock();
+        self.store_removed(trimming, removed, basis).map(|()| removed)
     }
 
     /// Writes the file if it is missing or corrupt. Otherwise a compacted log would pass for one of 0.3.0 at the next start.
     pub(crate) fn create_removed_file(&self, trimming: &Trimming) -> Result<(), StorageError> {
         match RemovedTombstones::read(&self.shared, &self.path) {
             Ok(Some(_)) => Ok(()),
-            Ok(None) | Err(_) => self.store_removed(trimming, self.removed_tombstones()),
+            Ok(None) | Err(_) => self.set_removed(trimming, self.removed_tombstones()),
         }
     }
 
@@ -165,20 +171,23 @@ impl Log {
         trimming: &Trimming,
         removed: RemovedTombstones,
     ) -> Result<(), StorageError> {
-        self.store_removed(trimming, removed)?;
+        let basis = *self.basis.lock();
+        self.store_removed(trimming, removed, basis)?;
         *self.removed.lock() = removed;
         Ok(())
     }
 
-    fn store_removed(
+    pub(super) fn store_removed(
         &self,
         _trimming: &Trimming,
         removed: RemovedTombstones,
+        basis: CompactionBasis,
     ) -> Result<(), StorageError> {
         self.check_open()?;
         let content = to_checked_bytes(&RemovedFile {
             removed: removed.to_field(),
             is_mixed: removed.is_mixed,
+            basis: basis.to_field(),
         });
         self.write_side_file(REMOVED_FILE, &content)
     }

@@ -12,6 +12,7 @@ use crate::directory::damage::DamageNotes;
 use crate::directory::tail::{MAX_SEARCHED_BYTES, NoBatch, Tail, check_batch};
 use crate::directory::to_open::LogToOpen;
 use crate::error::{ReadError, StorageError};
+use crate::known::basis::CompactionBasis;
 use crate::known::epochs::{EpochHistory, EpochStart};
 use crate::known::incidents::{FOLDER_WAS_GONE, Incident, IncidentKind, Incidents};
 use crate::known::index::SegmentIndex;
@@ -74,7 +75,7 @@ struct Recovery<'a> {
     /// `None` if the folder has no such file, and `Some(None)` if it is damaged.
     start_file: Option<Option<StartFile>>,
     /// Likewise.
-    removed: Option<Option<RemovedTombstones>>,
+    removed: Option<Option<(RemovedTombstones, CompactionBasis)>>,
     outdated: Vec<OutdatedFile>,
     is_stand_in: bool,
     recovery_point: Offset,
@@ -558,14 +559,7 @@ impl<'a> Recovery<'a> {
         let recovery_point =
             if self.summary.rebuilt { self.local_start } else { self.recovery_point };
         let compacted = self.stored.compacted.unwrap_or(Offset::ZERO);
-        let removed = match self.removed {
-            Some(Some(removed)) => removed,
-            Some(None) => RemovedTombstones::assumed(self.shared, high_watermark),
-            None if compacted > self.local_start => {
-                RemovedTombstones::assumed(self.shared, compacted)
-            }
-            None => RemovedTombstones::default(),
-        };
+        let (removed, basis) = self.compaction(compacted, high_watermark);
         if compacted > log_end {
             // Correct it before anything is appended there.
             let id = TopicIdPartition {
@@ -590,6 +584,7 @@ impl<'a> Recovery<'a> {
                 recovery_point: recovery_point.min(log_end),
                 compacted: compacted.min(log_end),
                 removed,
+                basis,
                 segments: self.segments,
                 epochs: self.tail.epochs,
                 transactions: self.tail.transactions,
@@ -615,6 +610,28 @@ impl<'a> Recovery<'a> {
         forget_what_is_gone(&opened, &self.stored.segments, &self.stored.aborted)?;
         opened.correct_start_file(self.start_file)?;
         Ok(opened)
+    }
+
+    /// What compaction has removed and relied on. Without a valid file, that is judged by the catalog's two offsets.
+    fn compaction(
+        &self,
+        compacted: Offset,
+        high_watermark: Offset,
+    ) -> (RemovedTombstones, CompactionBasis) {
+        let assumed = |end| RemovedTombstones::assumed(self.shared, end);
+        let basis_at =
+            |end: Offset| CompactionBasis::at(end.min(self.log_end()), &self.tail.epochs);
+        let is_compacted = compacted > self.local_start;
+        match self.removed {
+            // 0.3.0 may have compacted the log since the file was written.
+            Some(Some((removed, basis))) if is_compacted && basis.end < compacted => {
+                (removed, basis_at(compacted))
+            }
+            Some(Some(stored)) => stored,
+            Some(None) => (assumed(high_watermark), basis_at(high_watermark)),
+            None if is_compacted => (assumed(compacted), basis_at(compacted)),
+            None => Default::default(),
+        }
     }
 
     /// Notes the outcome as incidents, which the catalog keeps.

@@ -15,6 +15,7 @@ use crate::error::{MendError, ReadError};
 use crate::integrity::finding::Finding;
 use crate::integrity::verify::SegmentCheck;
 use crate::known::applied::end_of_transaction;
+use crate::known::basis::CompactionBasis;
 use crate::known::epochs::EpochHistory;
 use crate::known::removed::RemovedTombstones;
 use crate::known::transactions::AbortedTransaction;
@@ -167,6 +168,18 @@ impl Mending {
     /// Notes the tombstones that the other replica of a compacted log lacks. This log then lacks them too.
     pub fn note_removed(&mut self, theirs: RemovedTombstones) {
         self.file.lacks_tombstones_below = Some(theirs.end.min(self.log.high_watermark()));
+    }
+
+    /// Notes the basis of the other replica's compacted log. This log then has it too.
+    ///
+    /// # Errors
+    /// [`MendError::NotYet`] if this log has other records there: one of the two has yet to be truncated.
+    pub fn note_basis(&mut self, theirs: CompactionBasis) -> Result<(), MendError> {
+        if theirs.end <= self.log.log_end_offset() && !self.log.has_basis(theirs) {
+            return Err(MendError::NotYet("the other replica's log has diverged"));
+        }
+        self.file.basis = theirs;
+        Ok(())
     }
 
     /// Passes a batch. Returns true if it was aborted, and this log has forgotten that with the records.

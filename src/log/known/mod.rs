@@ -8,11 +8,12 @@
 //! - `index`: the positions of a segment's batches; `read_ends`: the ends of recent reads
 //! - `incidents`: the reasons why a log was cut, rebuilt or found damaged
 //! - `recovery_summary`: the findings of opening a log; `salvageable`: what is left behind a loss
-//! - `removed`: the tombstones that compaction has removed
+//! - `removed`: the tombstones that compaction has removed; `basis`: the records that it has relied on
 //! - `owner`: the cluster that a log belongs to
 //! - `names`: the names of directories
 
 pub(crate) mod applied;
+pub(crate) mod basis;
 pub mod epochs;
 pub(crate) mod incidents;
 pub(crate) mod index;

@@ -11,7 +11,7 @@ pub struct RemovedTombstones {
     /// Random, and drawn again whenever more are removed.
     pub(crate) id: i64,
     /// True while a repair has replaced only some segments by those of another replica. A record below `end` may be back
-    /// without its tombstone then. This is not sent.
+    /// without its tombstone then. Also true while a repair is demanded (rule `cuts`). This is not sent.
     pub is_mixed: bool,
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use crate::error::{AppendError, CopyError, StorageError};
+use crate::known::removed::RemovedTombstones;
 use crate::partition_log::Log;
 use ottla_types::LeaderEpoch;
 
@@ -28,8 +29,10 @@ impl Log {
             self.empty_if_outdated(source)?;
             let from = self.log_end_offset();
             let read = source.read(from, source.log_end_offset(), max_bytes, true);
+            let basis = source.compaction_basis();
             // Another leader's records must not follow a tail that the source has truncated since the comparison.
             if source.cuts() == cuts {
+                self.inherit_basis(basis)?;
                 break (from, read);
             }
         };
@@ -65,14 +68,18 @@ impl Log {
         Ok(count)
     }
 
-    /// True if `source` may have lost the tombstone of a record that was copied.
+    /// True if `source` may have lost the tombstone of a record that was copied, or got back a record that was not.
     pub(super) fn is_outdated_copy_of(&self, source: &Log) -> bool {
-        self.size_bytes() > 0 && self.removed_tombstones() != source.removed_tombstones()
+        self.size_bytes() > 0 && !self.is_compacted_as(source, source.removed_tombstones())
+    }
+
+    fn is_compacted_as(&self, source: &Log, theirs: RemovedTombstones) -> bool {
+        self.removed_tombstones() == theirs && source.has_basis(self.compaction_basis())
     }
 
     fn empty_if_outdated(&self, source: &Log) -> Result<(), CopyError> {
         let theirs = source.removed_tombstones();
-        if self.removed_tombstones() == theirs {
+        if self.is_compacted_as(source, theirs) {
             return Ok(());
         }
         if self.size_bytes() > 0 {

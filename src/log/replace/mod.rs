@@ -22,6 +22,7 @@ use std::sync::atomic::Ordering;
 use bytes::BytesMut;
 
 use crate::error::{ReplaceError, StorageError};
+use crate::known::basis::CompactionBasis;
 use crate::known::transactions::AbortedTransaction;
 use crate::partition_log::Log;
 use crate::segment::{CLEANED_SUFFIX, SWAP_SUFFIX, Segment, file_name};
@@ -52,6 +53,8 @@ pub struct ReplacementFile {
     pub(crate) is_uncompacted: bool,
     /// Set if it may lack tombstones or markers that the old segments have.
     pub(crate) lacks_tombstones_below: Option<Offset>,
+    /// The records because of which it may lack others.
+    pub(crate) basis: CompactionBasis,
     /// The settings with which a compaction pass wrote it.
     pub(crate) compacted_by: Option<Arc<TopicConfig>>,
 }
@@ -106,6 +109,7 @@ impl ReplacementFile {
             gone: Vec::new(),
             is_uncompacted: false,
             lacks_tombstones_below: None,
+            basis: CompactionBasis::default(),
             compacted_by: None,
         })
     }
@@ -226,6 +230,7 @@ impl Log {
         new.finish()?;
         let trimming = self.trimming.lock();
         let first = self.check_replaceable(old, &new)?;
+        self.raise_basis(&trimming, new.basis)?;
         let removed = match new.lacks_tombstones_below {
             Some(end) => self.store_removal(&trimming, end, new.is_uncompacted)?,
             None => self.removed_tombstones(),

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use super::compacting::{LIMITS, append, compacted, content, keyed, pass, write};
 use super::world::*;
 use crate::{
-    AppendOrigin, CleanError, Cleaning, CreateError, Log, LogDirectory, LogEnvironment,
-    PromoteError, ReplaceError, ReplacementFile, Step, settle_moves,
+    AppendOrigin, CleanError, Cleaning, CompactionBasis, CreateError, Log, LogDirectory,
+    LogEnvironment, PromoteError, ReplaceError, ReplacementFile, Step, settle_moves,
 };
 use ottla_record::{BatchBuilder, EndTransactionMarker, batches};
 use ottla_storage::{Disk, Operation};
@@ -220,6 +220,29 @@ fn key_whose_tombstone_goes_during_a_move_stays_deleted() {
         future.copy_from(&log, 1).unwrap();
         assert_eq!(content(&open.promote(&log, &future).unwrap()), ["3:b=2"]);
     }
+}
+
+/// The source copies its leader again between two steps of the move (rule `cuts`).
+#[test]
+fn value_that_its_source_gets_back_during_a_move_is_moved_too() {
+    let machine = Machine::new();
+    let open = machine.open();
+    let log = open.from.create(&orders(), TOPIC_ID, compacted()).unwrap();
+    let surviving = [("b", Some("1")), ("a", Some("1")), ("c", Some("1"))];
+    write(&machine.from, &log, &surviving);
+    write(&machine.from, &log, &[("a", Some("lost"))]);
+    settle(&open.from, &log);
+    pass(&log, LIMITS, START, 1_000).unwrap();
+    let future = open.future(&log);
+    (0..2).for_each(|_| _ = future.copy_from(&log, 1).unwrap());
+    assert_eq!(content(&future), ["0:b=1", "2:c=1"]);
+
+    log.truncate_fully_and_start_at_blocking(Offset::ZERO).unwrap();
+    log.inherit_basis(CompactionBasis::default()).unwrap();
+    write(&machine.from, &log, &surviving);
+    assert!(matches!(open.promote(&log, &future), Err(PromoteError::Before(_))));
+    future.copy_from(&log, 1).unwrap();
+    assert_eq!(content(&open.promote(&log, &future).unwrap()), ["0:b=1", "1:a=1", "2:c=1"]);
 }
 
 /// Records that are deleted while the copy is being made, or is made in part, stay deleted after

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::compacting::{LIMITS, append, compacted_log, content, pass, write};
 use super::world::*;
 use crate::compact::removed::REMOVED_FILE;
-use crate::{AppendOrigin, Log, LogDirectory, RemovedTombstones};
+use crate::{AppendOrigin, CompactionBasis, Log, LogDirectory, Mending, RemovedTombstones};
 use ottla_record::EndTransactionMarker;
 use ottla_storage::Disk;
 use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
@@ -66,17 +66,53 @@ fn rule_tombstones_log_of_an_earlier_release_may_lack_any_in_its_compacted_part(
 }
 
 #[test]
+fn rule_cuts_basis_outlives_a_crash_and_is_assumed_without_its_file() {
+    for (has_file, end) in [(true, 4), (false, 3)] {
+        let world = World::new();
+        let (directory, log) = compacted_log(&world);
+        write(&world, &log, &[("a", Some("1")), ("a", Some("2")), ("b", Some("1"))]);
+        settle(&directory, &log);
+        write(&world, &log, &[("not compacted", Some("1"))]);
+        log.set_high_watermark(log.log_end_offset());
+        assert!(!log.is_compacted_beyond(Offset(1)));
+        pass(&log, LIMITS, START, 1_000).unwrap();
+        directory.close_blocking().unwrap();
+        if !has_file {
+            world.disk.remove_file(&log.path().join(REMOVED_FILE)).unwrap();
+            world.disk.sync_dir(log.path()).unwrap();
+        }
+        let log = world.crash(1).open().log(&orders()).unwrap();
+        assert_eq!(log.compaction_basis(), CompactionBasis { end: Offset(end), epoch: EPOCH });
+        assert!(log.is_compacted_beyond(Offset(end - 1)) && !log.is_compacted_beyond(Offset(end)));
+    }
+}
+
+#[test]
+fn rule_cuts_repair_inherits_the_basis_of_its_source_unless_that_has_diverged() {
+    let world = World::new();
+    let (directory, log) = compacted_log(&world);
+    write(&world, &log, &[("a", Some("1")), ("a", Some("2"))]);
+    settle(&directory, &log);
+    let theirs = CompactionBasis { end: Offset(2), epoch: EPOCH };
+    let mut mending = Mending::begin(&log.verify_segment(Offset::ZERO).unwrap()).unwrap();
+    mending.note_basis(CompactionBasis { epoch: EPOCH.next(), ..theirs }).unwrap_err();
+    mending.note_basis(theirs).unwrap();
+    mending.finish().unwrap();
+    assert_eq!(log.compaction_basis(), theirs);
+}
+
+#[test]
 fn rule_tombstones_old_records_stay_aside_until_the_new_copy_is_durable() {
     let world = World::new();
     let (directory, log) = compacted_log(&world);
     write(&world, &log, &[("a", Some("1"))]);
     // The second leader has removed others, so the copy begins once more.
     for theirs in [THEIRS, RemovedTombstones { id: 8, ..THEIRS }] {
-        assert!(!log.may_copy(theirs));
+        assert!(!log.may_copy(theirs, CompactionBasis::default()));
         log.prepare_to_copy_blocking(theirs, Offset::ZERO).unwrap();
         assert_eq!(content(&log), [""; 0]);
         follow(&directory, &log);
-        assert!(log.may_copy(theirs));
+        assert!(log.may_copy(theirs, CompactionBasis::default()));
         assert_eq!(files_set_aside(&world, &log), 1);
     }
     let world = world.kill();
@@ -84,7 +120,7 @@ fn rule_tombstones_old_records_stay_aside_until_the_new_copy_is_durable() {
     let log = directory.log(&orders()).unwrap();
     follow(&directory, &log);
     assert_eq!(files_set_aside(&world, &log), 0);
-    assert!(log.may_copy(THEIRS), "it is past all that they lack");
+    assert!(log.may_copy(THEIRS, CompactionBasis::default()), "it is past all that they lack");
     assert_eq!(removed_after_a_crash(&world), log.removed_tombstones());
 }
 
@@ -97,13 +133,16 @@ fn rule_tombstones_unfinished_copy_that_leads_or_changes_its_source_lacks_none_b
         log.prepare_to_copy_blocking(THEIRS, Offset::ZERO).unwrap();
         follow(&directory, &log);
         let uncompacted = RemovedTombstones::default();
-        assert!(!log.may_copy(uncompacted));
+        assert!(!log.may_copy(uncompacted, CompactionBasis::default()));
         match leads {
             true => log.assign_epoch_blocking(EPOCH).unwrap(),
             false => log.prepare_to_copy_blocking(uncompacted, Offset::ZERO).unwrap(),
         }
         assert_eq!((log.removed_tombstones().end, log.log_end_offset()), (Offset(5), Offset(5)));
-        assert!(log.may_copy(uncompacted) && !log.may_copy(THEIRS));
+        assert!(
+            log.may_copy(uncompacted, CompactionBasis::default())
+                && !log.may_copy(THEIRS, CompactionBasis::default())
+        );
     }
 }
 

@@ -5,6 +5,7 @@ use uuid::Uuid;
 use crate::ApiKey;
 use crate::codec::{Records, Str};
 use crate::message;
+use crate::own::compaction_basis::Basis;
 use crate::own::fingerprint::Fingerprint;
 use crate::own::removed_tombstones::Removed;
 
@@ -61,6 +62,8 @@ message! {
         high_watermark: i64 [18.., tag 1; ignorable] = i64::MAX;
         /// Ottla's own: tells the epoch of a follower's last record from another one of its number.
         epoch_fingerprint: Fingerprint [12.., tag 10_000];
+        /// Ottla's own: that of a follower's log, while the log ends before it (rule `cuts`).
+        compaction_basis: Basis [12.., tag 10_001; ignorable];
     }
 
     /// Partitions of one topic to remove from the session.
@@ -100,6 +103,8 @@ message! {
         snapshot_id: SnapshotId [12.., tag 2; ignorable];
         /// Ottla's own, for replicas (rule `tombstones`).
         removed_tombstones: Removed [12.., tag 10_000; ignorable];
+        /// Ottla's own, for replicas (rule `cuts`).
+        compaction_basis: Basis [12.., tag 10_001; ignorable];
         aborted_transactions: Option<Vec<AbortedTransaction>> [4..; ignorable];
         preferred_read_replica: i32 [11..; ignorable] = -1;
         /// Record batches. Empty by default, not null: librdkafka rejects null.

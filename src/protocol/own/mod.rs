@@ -14,11 +14,13 @@
 //! - [`remote_log_metadata`]: a leader reads and changes the list of its partition's objects
 //! - [`describe_remote_logs`]: what of a log lies in remote storage; [`verify_remote_log`]: checks one object there
 //! - [`confirm_leadership`]: a broker asks another which partitions it still leads
-//! - [`fingerprint`]: no API, but a field that followers add to Fetch; [`removed_tombstones`]: one in its response
+//! - [`fingerprint`]: no API, but a field that followers add to Fetch; [`removed_tombstones`]: one in its response;
+//!   [`compaction_basis`]: one in both
 
 pub mod alter_mirrors;
 pub mod alter_schemas;
 pub mod alter_sleepers;
+pub mod compaction_basis;
 pub mod confirm_leadership;
 pub mod describe_activity;
 pub mod describe_mirrors;

@@ -11,7 +11,7 @@ use crate::epochs::{EpochEnd, is_defined};
 use crate::follower::{FetchParams, FollowerFetchResponse};
 use crate::options::ReplicaOptions;
 use crate::partition::{FollowedRecords, ListOffset, Partition};
-use ottla_log::{EpochFingerprint, RemovedTombstones};
+use ottla_log::{CompactionBasis, EpochFingerprint, RemovedTombstones};
 use ottla_protocol::codec::Str;
 use ottla_protocol::messages::fetch::{
     self, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic, PartitionData, ReplicaState,
@@ -100,6 +100,7 @@ pub(super) fn fetch_request(
             log_start_offset: params.log_start.0,
             partition_max_bytes: options.fetch_max_bytes,
             epoch_fingerprint: EpochFingerprint::to_field(partition.uncompared_fingerprint()),
+            compaction_basis: partition.log().unreached_basis().unwrap_or_default().to_field(),
             ..fetch::FetchPartition::default()
         };
         match topics.last_mut() {
@@ -212,6 +213,7 @@ pub(crate) fn followed_records(data: PartitionData) -> FollowedRecords {
             diverging: is_defined(diverging).then_some(diverging),
         },
         removed_tombstones: RemovedTombstones::from_field(&data.removed_tombstones),
+        compaction_basis: CompactionBasis::from_field(&data.compaction_basis),
         records: data.records.unwrap_or_default().held,
     }
 }

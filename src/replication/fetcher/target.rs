@@ -14,6 +14,7 @@ use super::lane::{CompletedFetch, FetchError, Lane};
 use super::member::Member;
 use super::quiet::QuietLane;
 use super::request::{Matched, PartitionFetch, match_response};
+use crate::follower::Cut;
 use crate::partition::{Followed, Partition};
 use ottla_types::{Clock, ErrorCode, ExponentialBackoff, Monotonic, NodeId, TopicPartition};
 
@@ -458,7 +459,13 @@ impl Fetching {
             Followed::PrepareToCopy(source) => {
                 self.disk_work.prepare_to_copy(&self.peers, partition, source);
             }
-            Followed::Cut(cut) => self.disk_work.cut(&self.peers, partition, cut),
+            Followed::Cut(cut) => {
+                // The next fetch may have the same position. The session would keep the old basis then (rule `cuts`).
+                if cut == Cut::To(fetch.params.position.fetch_offset) {
+                    self.quiet.begin_session_anew();
+                }
+                self.disk_work.cut(&self.peers, partition, cut);
+            }
             Followed::Restore => self.disk_work.restore(&self.peers, self.target.leader, fetch),
             // An answer with records has no such error. The next one will tell.
             Followed::Locate => {

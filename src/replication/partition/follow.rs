@@ -11,7 +11,8 @@ use super::{Partition, Role};
 use crate::follower::{Cut, FetchParams, FollowerFetchResponse, FollowerState, LogView, Step};
 use crate::throttle::Side;
 use ottla_log::{
-    AppendError, EpochFingerprint, Log, RemoteStart, RemovedTombstones, TruncateError,
+    AppendError, CompactionBasis, EpochFingerprint, Log, RemoteStart, RemovedTombstones,
+    TruncateError,
 };
 use ottla_meters::Flow;
 use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
@@ -25,14 +26,16 @@ pub(crate) struct FollowedRecords {
     pub(crate) response: FollowerFetchResponse,
     pub(crate) records: Bytes,
     pub(crate) removed_tombstones: RemovedTombstones,
+    pub(crate) compaction_basis: CompactionBasis,
 }
 
-/// A leader's log whose records cannot simply be appended here (rule `tombstones`).
+/// A leader's log whose records cannot simply be appended here (rules `tombstones` and `cuts`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct CopySource {
     leader_epoch: LeaderEpoch,
     log_start: Offset,
     removed: RemovedTombstones,
+    basis: CompactionBasis,
 }
 
 /// A leader's records whose first batch spans the start of an empty log.
@@ -186,13 +189,11 @@ impl Partition {
         match step {
             Step::Append { high_watermark, log_start } => {
                 self.is_doubtful.store(false, Ordering::Relaxed);
-                let (leader_epoch, removed) = (params.leader_epoch, followed.removed_tombstones);
-                if !followed.records.is_empty() && !self.log().may_copy(removed) {
-                    return Followed::PrepareToCopy(CopySource {
-                        leader_epoch,
-                        log_start,
-                        removed,
-                    });
+                let (removed, basis) = (followed.removed_tombstones, followed.compaction_basis);
+                if !followed.records.is_empty() && !self.log().may_copy(removed, basis) {
+                    let leader_epoch = params.leader_epoch;
+                    let source = CopySource { leader_epoch, log_start, removed, basis };
+                    return Followed::PrepareToCopy(source);
                 }
                 self.append_followed(state, params, followed.records, high_watermark, log_start)
             }
@@ -306,7 +307,7 @@ impl Partition {
 
     /// Makes the log fit for the leader's records, which may empty it. Returns false if that has to be tried again later.
     pub(crate) async fn prepare_to_copy(self: &Arc<Self>, source: CopySource) -> bool {
-        let CopySource { leader_epoch, log_start, removed } = source;
+        let CopySource { leader_epoch, log_start, removed, basis } = source;
         let _changing = self.changing.lock().await;
         if self.with_follower(|state, _| state.leader_epoch()) != Some(leader_epoch) {
             return true;
@@ -315,7 +316,7 @@ impl Partition {
         if self.is_in_sync() && self.log().log_end_offset() < removed.end {
             return false;
         }
-        let prepared = self.log().prepare_to_copy(removed, log_start).await;
+        let prepared = self.log().prepare_to_copy(removed, basis, log_start).await;
         if let Err(error) = &prepared {
             tracing::error!(partition = %self.topic_partition, %error, "cannot begin to copy the leader's compacted log");
         }
@@ -375,25 +376,33 @@ impl Partition {
         }
         // The log may have stopped being tiered meanwhile.
         let state = state.filter(|it| it.producers.is_some() && self.among_remote(cut).is_some());
-        // A replica that may be elected keeps what it can. After an unclean election no follower is eligible.
-        let may_empty = self.with_follower(|state, _| state.is_eligible) == Some(false);
         match (cut, state) {
             (Cut::To(_), Some(state)) => {
                 let log_start = self.log().log_start_offset();
                 self.log().start_behind_remote(RemoteStart { log_start, ..state }).await
             }
-            // Compaction has removed earlier values because of the records that go now. The leader may still have them.
-            (Cut::To(offset), None)
-                if may_empty
-                    && offset < high_watermark
-                    && self.log().is_compacted_beyond(offset) =>
-            {
-                self.log().empty_to_copy_again().await
+            (Cut::To(offset), None) if self.log().is_compacted_beyond(offset) => {
+                self.truncate_below_basis(offset).await
             }
             (Cut::To(offset), None) => self.log().truncate_to(offset).await,
             (Cut::FullyAndStartAt(offset), _) => {
                 self.log().truncate_fully_and_start_at(offset).await
             }
+        }
+    }
+
+    /// Compaction has removed values because of records that the leader lacks. The leader may still have those values.
+    async fn truncate_below_basis(&self, offset: Offset) -> Result<(), TruncateError> {
+        // A replica that may be elected keeps what it can. After an unclean election no follower is eligible.
+        let may_empty = self.with_follower(|state, _| state.is_eligible) == Some(false);
+        tracing::warn!(
+            partition = %self.topic_partition,
+            "this compacted log may lack values that lost records from offset {offset} on had superseded, so it is {} again",
+            if may_empty { "set aside and fetched" } else { "repaired before it is read" }
+        );
+        match may_empty {
+            true => self.log().empty_to_copy_again().await,
+            false => self.log().truncate_and_repair(offset).await,
         }
     }
 

@@ -60,8 +60,8 @@ pub use mirror::{MirrorError, MirrorPosition, Sealing};
 use produce::Appends;
 pub use produce::{ProduceError, Produced};
 pub use read::{
-    CurrentLeader, FetchPartition, FetchedPartition, Fingerprints, Isolation, ListOffset,
-    ListOffsetCaller, ListedOffset,
+    Comparison, Comparisons, CurrentLeader, FetchPartition, FetchedPartition, Isolation,
+    ListOffset, ListOffsetCaller, ListedOffset,
 };
 pub(super) use read::{Lookup, Reader};
 pub(super) use records::ReadLimits;

@@ -15,8 +15,10 @@ use crate::leader::{FollowerFetch, FollowerProgress, LeaderState};
 use crate::throttle::Side;
 use crate::waiters::Interest;
 use ottla_log::{
-    AbortedTransaction, EpochFingerprint, FoundByTime, ReadError, ReadMode, RemovedTombstones,
+    AbortedTransaction, CompactionBasis, EpochFingerprint, FoundByTime, ReadError, ReadMode,
+    RemovedTombstones,
 };
+use ottla_protocol::messages::fetch;
 use ottla_types::{
     BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TimestampMs, TopicId,
     TopicPartition, Unread,
@@ -97,6 +99,8 @@ pub struct FetchedPartition {
     pub loading: Option<Offset>,
     /// What the log of these records lacks, for a replica that copies them (rule `tombstones`).
     pub removed_tombstones: RemovedTombstones,
+    /// That of the log, for the same replica (rule `cuts`).
+    pub compaction_basis: CompactionBasis,
 }
 
 impl FetchedPartition {
@@ -118,6 +122,7 @@ impl FetchedPartition {
             is_idle: false,
             loading: None,
             removed_tombstones: RemovedTombstones::default(),
+            compaction_basis: CompactionBasis::default(),
         }
     }
 
@@ -134,8 +139,28 @@ impl FetchedPartition {
     }
 }
 
-/// The fingerprints of the epochs in which a follower's logs end, as far as it has sent them.
-pub type Fingerprints = BTreeMap<TopicPartition, EpochFingerprint>;
+/// What a follower sends beside its position, so that its leader can compare the logs.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Comparison {
+    /// That of the epoch in which its log ends (rule `divergence`).
+    fingerprint: Option<EpochFingerprint>,
+    /// That of its log, if the log ends before it (rule `cuts`).
+    basis: CompactionBasis,
+}
+
+impl Comparison {
+    /// `None` if nothing was sent.
+    pub fn of(requested: &fetch::FetchPartition) -> Option<Self> {
+        let sent = Self {
+            fingerprint: EpochFingerprint::from_field(&requested.epoch_fingerprint),
+            basis: CompactionBasis::from_field(&requested.compaction_basis),
+        };
+        (sent != Self::default()).then_some(sent)
+    }
+}
+
+/// Those of one fetch.
+pub type Comparisons = BTreeMap<TopicPartition, Comparison>;
 
 /// The reader of a partition.
 #[derive(Debug, Clone)]
@@ -145,7 +170,7 @@ pub(crate) enum Reader {
         node: NodeId,
         broker_epoch: BrokerEpoch,
         since: Monotonic,
-        fingerprints: Arc<Fingerprints>,
+        comparisons: Arc<Comparisons>,
     },
     /// A consumer reads what is committed. It may read from a follower if it sends a rack, even an
     /// empty one.
@@ -275,7 +300,7 @@ impl Partition {
             return Err(ErrorCode::InconsistentTopicId);
         }
         self.check_role(wanted.current_leader_epoch, reader)?;
-        let of_records = self.check_fingerprint(wanted, reader)?;
+        let of_records = self.compare(wanted, reader)?;
         let diverging = self.check_position(wanted)?.or(of_records);
         let nothing = Records::none(wanted.fetch_offset);
         if diverging.is_some() {
@@ -323,8 +348,9 @@ impl Partition {
             return Ok(Some(self.fetched(wanted, reader, &bounds, nothing, None)));
         }
         let fetched = self.fetched(wanted, reader, &bounds, records, None);
-        let removed_tombstones = removed_before.unwrap_or_default();
-        Ok(Some(FetchedPartition { removed_tombstones, ..fetched }))
+        let Some(removed_tombstones) = removed_before else { return Ok(Some(fetched)) };
+        let compaction_basis = self.log().compaction_basis();
+        Ok(Some(FetchedPartition { removed_tombstones, compaction_basis, ..fetched }))
     }
 
     /// True if another replica is being repaired from this one. That begins again whenever tombstones are removed here.
@@ -413,14 +439,27 @@ impl Partition {
         Ok(diverging)
     }
 
-    /// Compares the epoch of a follower's last record with ours of that number (rule `divergence`).
-    fn check_fingerprint(
+    /// Returns a divergence that only the follower's [`Comparison`] shows.
+    fn compare(
         &self,
         wanted: &FetchPartition,
         reader: &Reader,
     ) -> Result<Option<EpochEnd>, ErrorCode> {
-        let Reader::Follower { fingerprints, .. } = reader else { return Ok(None) };
-        let Some(&theirs) = fingerprints.get(&self.topic_partition) else { return Ok(None) };
+        let Reader::Follower { comparisons, .. } = reader else { return Ok(None) };
+        let Some(theirs) = comparisons.get(&self.topic_partition) else { return Ok(None) };
+        let of_records = theirs.fingerprint.map(|it| self.check_fingerprint(wanted, it));
+        // A truncation at its end is one below its basis.
+        let at_end = EpochEnd { epoch: wanted.last_fetched_epoch, end_offset: wanted.fetch_offset };
+        let of_basis = (!self.log().has_basis(theirs.basis)).then_some(at_end);
+        Ok(of_records.transpose()?.flatten().or(of_basis))
+    }
+
+    /// Compares the epoch of a follower's last record with ours of that number (rule `divergence`).
+    fn check_fingerprint(
+        &self,
+        wanted: &FetchPartition,
+        theirs: EpochFingerprint,
+    ) -> Result<Option<EpochEnd>, ErrorCode> {
         if self.log().fingerprint_of(theirs.epoch).is_some_and(|ours| ours.contradicts(theirs)) {
             return Err(EPOCH_GIVEN_TWICE);
         }
@@ -548,6 +587,7 @@ impl Partition {
             is_idle: bounds.is_idle && knows_start && diverging_epoch.is_none(),
             loading: None,
             removed_tombstones: RemovedTombstones::default(),
+            compaction_basis: CompactionBasis::default(),
         }
     }
 

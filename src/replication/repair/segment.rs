@@ -130,6 +130,7 @@ impl Repairer {
         source: NodeId,
     ) -> Result<u64, Failure> {
         let log = partition.log();
+        let demanded = log.demanded_repairs();
         offload(partition.log().offload(), move || log.seal_compacted_part_blocking()).await??;
         let sealed = partition.log().sealed_segments().into_iter().filter(|it| it.size_bytes() > 0);
         let mut bases: Vec<Offset> = sealed.map(|it| it.base_offset()).collect();
@@ -144,9 +145,7 @@ impl Repairer {
             }
         }
         let log = partition.log();
-        offload(partition.log().offload(), move || log.end_repair_blocking())
-            .await?
-            .map_err(MendError::from)?;
+        offload(partition.log().offload(), move || log.end_repair_blocking(demanded)).await??;
         Ok(fetched_bytes)
     }
 
@@ -261,6 +260,7 @@ impl Repairer {
             }
             if mending.copies_whole() && !given.records.is_empty() {
                 mending.note_removed(sources.check_unchanged(given.removed_tombstones)?);
+                mending.note_basis(given.compaction_basis)?;
             }
             mending.note_aborted(given.aborted);
             let knows_all = given.high_watermark >= to;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use crate::fetcher::Peers;
 use crate::partition::{Isolation, Partition};
-use ottla_log::RemovedTombstones;
+use ottla_log::{CompactionBasis, RemovedTombstones};
 use ottla_net::client::{ClientError, ClientOptions, Connection};
 use ottla_protocol::Str;
 use ottla_protocol::messages::fetch::{self, FetchRequest, FetchTopic};
@@ -50,6 +50,7 @@ pub(super) struct CommittedBatches {
     /// With [`Isolation::ReadCommitted`]: the aborted transactions among the batches, with their first offsets.
     pub(super) aborted: Vec<(ProducerId, Offset)>,
     pub(super) removed_tombstones: RemovedTombstones,
+    pub(super) compaction_basis: CompactionBasis,
 }
 
 /// A connection to another replica.
@@ -120,6 +121,7 @@ impl Source {
         Ok(CommittedBatches {
             records: data.records.unwrap_or_default().held,
             removed_tombstones: RemovedTombstones::from_field(&data.removed_tombstones),
+            compaction_basis: CompactionBasis::from_field(&data.compaction_basis),
             high_watermark: Offset(data.high_watermark),
             last_stable_offset: Offset(data.last_stable_offset),
             aborted: aborted

@@ -12,7 +12,7 @@
 //! - `slow_disk`: no commit waits for the disk work of others; `held_offload` holds that work up
 //! - `without_room`: full disks
 //! - `mending`: bit rot, found and mended
-//! - `tombstones`: replicas that come too late for them
+//! - `tombstones`: replicas that come too late for them; `lost_basis`: compacted logs after an election that loses records
 //! - `mirroring`: partitions that a source writes to, until they are promoted
 //! - `tiering`: logs whose older records are in remote storage
 //! - `directories`: several data directories: one fails, a replica moves
@@ -27,6 +27,7 @@ mod directories;
 mod held_offload;
 mod hosting;
 mod leading;
+mod lost_basis;
 mod mending;
 mod mirroring;
 mod outages;

@@ -93,13 +93,12 @@ fn versions() -> ApiVersionsResponse {
 
 async fn fetch(replicas: &Replicas, request: FetchRequest) -> FetchResponse {
     let image = replicas.image();
-    let (mut partitions, mut fingerprints) = (Vec::new(), crate::Fingerprints::new());
+    let (mut partitions, mut comparisons) = (Vec::new(), crate::Comparisons::new());
     for topic in &request.topics {
         let known = image.topic_by_id(TopicId(topic.topic_id));
         let name = known.map_or("?", |known| known.name.as_str());
-        fingerprints.extend(topic.partitions.iter().filter_map(|it| {
-            let fingerprint = ottla_log::EpochFingerprint::from_field(&it.epoch_fingerprint)?;
-            Some((TopicPartition::new(name, it.partition), fingerprint))
+        comparisons.extend(topic.partitions.iter().filter_map(|it| {
+            Some((TopicPartition::new(name, it.partition), crate::Comparison::of(it)?))
         }));
         partitions.extend(topic.partitions.iter().map(|partition| FetchPartition {
             topic_partition: TopicPartition::new(name, partition.partition),
@@ -125,7 +124,7 @@ async fn fetch(replicas: &Replicas, request: FetchRequest) -> FetchResponse {
         every_batch: request.cluster_id.is_some(),
         partitions,
     };
-    let answers = replicas.fetch_comparing(spec, fingerprints, None, |_| Vec::new()).await;
+    let answers = replicas.fetch_comparing(spec, comparisons, None, |_| Vec::new()).await;
     let answers = wanted.iter().zip(answers).map(|(wanted, fetched)| FetchableTopicResponse {
         topic_id: wanted.topic_id.0,
         partitions: vec![partition_data(wanted, fetched)],
@@ -146,6 +145,7 @@ fn partition_data(wanted: &FetchPartition, fetched: FetchedPartition) -> Partiti
         log_start_offset: fetched.log_start_offset.0,
         diverging_epoch,
         removed_tombstones: fetched.removed_tombstones.to_field(),
+        compaction_basis: fetched.compaction_basis.to_field(),
         records: Some(fetched.records.into()),
         ..PartitionData::default()
     }

@@ -15,7 +15,7 @@ use ottla_types::clock::SystemClock;
 use ottla_types::{Clock, ErrorCode, Offset};
 
 /// Both replicas have the key `deleted`. Then node 2 is killed, and the leader gets the tombstone. Node 3 has no replica.
-async fn with_a_follower_that_is_away() -> Cluster {
+pub(super) async fn with_a_follower_that_is_away() -> Cluster {
     let config = TopicConfig {
         segment_bytes: 100,
         cleanup_compact: true,
@@ -34,25 +34,25 @@ async fn with_a_follower_that_is_away() -> Cluster {
     cluster
 }
 
-async fn send_away(cluster: &mut Cluster) {
+pub(super) async fn send_away(cluster: &mut Cluster) {
     cluster.kill(2).await;
     cluster.fence(2);
     cluster.change(Some(1), &[1]);
     cluster.publish();
 }
 
-fn write(cluster: &Cluster, key: &str, value: Option<&[u8]>) {
+pub(super) fn write(cluster: &Cluster, key: &str, value: Option<&[u8]>) {
     let mut builder = BatchBuilder::new(Offset::ZERO);
     builder.push(SystemClock::new().wall(), Some(key.as_bytes()), value, &[]).unwrap();
     cluster.orders_on(1).produce(builder.build().unwrap(), 1).unwrap();
 }
 
 /// The first pass removes the deleted record, and the second its tombstone.
-async fn compact(cluster: &Cluster) {
+pub(super) async fn compact(cluster: &Cluster) {
     begin_pass(cluster).await.step(u64::MAX).unwrap();
 }
 
-async fn begin_pass(cluster: &Cluster) -> Cleaning {
+pub(super) async fn begin_pass(cluster: &Cluster) -> Cleaning {
     write(cluster, "other", Some(b"1"));
     cluster.until_same(&[1]).await;
     cluster.node(1).directory.checkpoint_blocking().unwrap();
@@ -78,7 +78,7 @@ fn replace_by_nothing(log: &Arc<Log>, base: Offset) {
     mending.finish().unwrap();
 }
 
-fn offsets_on(cluster: &Cluster, node: i32) -> Vec<i64> {
+pub(super) fn offsets_on(cluster: &Cluster, node: i32) -> Vec<i64> {
     records(&cluster.log_on(node)).iter().map(|(_, record)| record.offset.0).collect()
 }
 
@@ -108,70 +108,6 @@ async fn rule_tombstones_follower_keeps_its_log_while_the_leader_has_them_all() 
 }
 
 #[tokio::test]
-async fn follower_gets_back_what_it_compacted_for_records_that_an_unclean_election_loses() {
-    for is_interrupted in [false, true] {
-        let mut cluster = with_a_follower_that_is_away().await;
-        let mut pass = begin_pass(&cluster).await;
-        while pass.cleaned().records.read == pass.cleaned().records.kept {
-            pass.step(1).unwrap();
-        }
-        if !is_interrupted {
-            pass.step(u64::MAX).unwrap();
-        }
-        drop(pass);
-        assert_eq!(offsets_on(&cluster, 1), [0, 2, 3]);
-        assert_eq!(cluster.log_on(1).compacted_to() == Offset::ZERO, is_interrupted);
-        cluster.change(Some(2), &[2]);
-        cluster.run(2).await;
-        cluster.publish();
-        eventually("node 1 to be in sync", || cluster.isr().len() == 2).await;
-        assert_eq!(offsets_on(&cluster, 1), [0, 1], "interrupted: {is_interrupted}");
-    }
-}
-
-#[tokio::test]
-async fn copy_of_a_compacted_log_gets_what_it_lacks_for_records_that_an_unclean_election_loses() {
-    let mut cluster = with_a_follower_that_is_away().await;
-    compact(&cluster).await;
-    cluster.add_replica(3);
-    cluster.until_same(&[1, 3]).await;
-    assert_eq!(offsets_on(&cluster, 3), [0, 2, 3]);
-    cluster.change(Some(2), &[2]);
-    cluster.run(2).await;
-    cluster.publish();
-    eventually("all to be in sync", || cluster.isr().len() == 3).await;
-    assert_eq!(offsets_on(&cluster, 3), [0, 1]);
-}
-
-#[tokio::test]
-async fn follower_only_truncates_if_an_unclean_election_loses_records_of_its_active_segment() {
-    let mut cluster = with_a_follower_that_is_away().await;
-    cluster.until_same(&[1]).await;
-    cluster.change(Some(2), &[2]);
-    cluster.run(2).await;
-    cluster.publish();
-    eventually("node 1 to be in sync", || cluster.isr().len() == 2).await;
-    assert_eq!(offsets_on(&cluster, 1), [0, 1]);
-    let files = cluster.machine(1).disk.list(Path::new("/data/orders-0")).unwrap();
-    assert!(!files.iter().any(|file| file.name.contains("outdated")), "{files:?}");
-}
-
-#[tokio::test]
-async fn follower_does_not_empty_its_compacted_log_while_it_may_be_elected() {
-    for is_in_isr in [true, false] {
-        let mut cluster = with_a_follower_that_is_away().await;
-        compact(&cluster).await;
-        cluster.change(Some(2), &[1, 2]);
-        if !is_in_isr {
-            cluster.leave_eligible(&[1]);
-        }
-        cluster.run(2).await;
-        eventually("the truncation", || cluster.log_on(1).log_end_offset() == Offset(2)).await;
-        assert_eq!(offsets_on(&cluster, 1), [0], "in the ISR: {is_in_isr}");
-    }
-}
-
-#[tokio::test]
 async fn rule_tombstones_half_repaired_log_serves_nothing_below_them() {
     let cluster = with_a_follower_that_is_away().await;
     compact(&cluster).await;
@@ -193,8 +129,12 @@ async fn rule_tombstones_half_repaired_log_serves_nothing_below_them() {
         ErrorCode::KafkaStorageError,
         "the repair goes on without any damage"
     );
-    log.end_repair_blocking().unwrap();
+    log.end_repair_blocking(0).unwrap();
     assert_eq!(error_at(0).await, ErrorCode::None);
+
+    log.truncate_and_repair(log.log_end_offset()).await.unwrap();
+    log.end_repair_blocking(0).expect_err("that repair began before the truncation");
+    assert_eq!(error_at(0).await, ErrorCode::KafkaStorageError);
 }
 
 #[tokio::test]

@@ -17,7 +17,6 @@ use parking_lot::Mutex;
 use crate::dispatch::{Call, Handler, Outcome};
 use crate::leaders::Leaders;
 use crate::records::list_offsets::isolation;
-use ottla_log::EpochFingerprint;
 use ottla_metadata::MetadataSource;
 use ottla_node::background::lost_brokers::LostBrokers;
 use ottla_node::security::Rights;
@@ -26,7 +25,7 @@ use ottla_protocol::messages::fetch::{
     AbortedTransaction, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData,
 };
 use ottla_replication::{
-    FetchPartition, FetchSpec, FetchedPartition, IdleWatch, Replicas, Service,
+    Comparison, FetchPartition, FetchSpec, FetchedPartition, IdleWatch, Replicas, Service,
 };
 use ottla_security::acl::Operation;
 use ottla_types::{
@@ -130,10 +129,10 @@ impl Handler for Fetch {
                 let service = if reads_anywhere { Service::Reading } else { Service::Leading };
                 self.replicas.until_in(service, topic_partitions, spec.max_wait).await;
             }
-            let fingerprints = wanted.iter().filter_map(|it| {
-                it.epoch_fingerprint.map(|fingerprint| (it.topic_partition.clone(), fingerprint))
+            let comparisons = wanted.iter().filter_map(|it| {
+                it.comparison.map(|comparison| (it.topic_partition.clone(), comparison))
             });
-            let fingerprints = fingerprints.collect();
+            let comparisons = comparisons.collect();
             let join = |moved: &[usize]| {
                 let mut joining = self.sessions.lock().wake(session.session_id(), moved);
                 // What the client may not read any more is refused with its next request.
@@ -143,7 +142,7 @@ impl Handler for Fetch {
                 joining.iter().map(to_fetch).collect()
             };
             let mut fetched =
-                self.replicas.fetch_comparing(spec, fingerprints, idle.as_deref(), join).await;
+                self.replicas.fetch_comparing(spec, comparisons, idle.as_deref(), join).await;
             may.resize(wanted.len(), true);
             if replica.is_none()
                 && let Some(first) = fetched.first_mut()
@@ -252,7 +251,7 @@ impl Fetch {
                     fetch_offset: Offset(requested.fetch_offset),
                     log_start_offset: Offset(requested.log_start_offset),
                     last_fetched_epoch: LeaderEpoch(requested.last_fetched_epoch),
-                    epoch_fingerprint: EpochFingerprint::from_field(&requested.epoch_fingerprint),
+                    comparison: Comparison::of(requested),
                     current_leader_epoch: LeaderEpoch(requested.current_leader_epoch),
                     max_bytes: requested.partition_max_bytes,
                 });
@@ -396,6 +395,7 @@ fn partition_data(partition: PartitionId, fetched: FetchedPartition) -> Partitio
     data.last_stable_offset = fetched.last_stable_offset.0;
     data.log_start_offset = fetched.log_start_offset.0;
     data.removed_tombstones = fetched.removed_tombstones.to_field();
+    data.compaction_basis = fetched.compaction_basis.to_field();
     data.records = Some(Records { held: fetched.records, unread: fetched.unread });
     if let Some(diverging) = fetched.diverging_epoch {
         data.diverging_epoch.epoch = diverging.epoch.0;

@@ -10,8 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_log::EpochFingerprint;
-use ottla_replication::IdleWatch;
+use ottla_replication::{Comparison, IdleWatch};
 use ottla_types::{ErrorCode, LeaderEpoch, Monotonic, Offset, TopicIdPartition, TopicPartition};
 
 /// The session id that means "no session".
@@ -34,8 +33,8 @@ pub(crate) struct WantedPartition {
     pub log_start_offset: Offset,
     /// The epoch of the last record that the client has (rule `divergence`).
     pub last_fetched_epoch: LeaderEpoch,
-    /// That of a follower's last record, until its log is compared.
-    pub epoch_fingerprint: Option<EpochFingerprint>,
+    /// What else a follower has told of its log.
+    pub comparison: Option<Comparison>,
     /// The leader epoch that the client knows.
     pub current_leader_epoch: LeaderEpoch,
     /// At most this many bytes of this partition.
@@ -428,7 +427,7 @@ mod tests {
             fetch_offset: Offset(offset),
             log_start_offset: Offset::UNKNOWN,
             last_fetched_epoch: LeaderEpoch::NONE,
-            epoch_fingerprint: None,
+            comparison: None,
             current_leader_epoch: LeaderEpoch::NONE,
             max_bytes: 1000,
         }

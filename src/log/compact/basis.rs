@@ -1,0 +1,119 @@
+//! Remembers the records on which compaction has relied (rule `cuts`). If an election loses them, the values that they had
+//! superseded count again. The leader may still have those, and a log that lacks them must not just be truncated.
+//!
+//! The file of `removed` has this too. It is written before anything is removed or copied.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use crate::error::{StorageError, TruncateError};
+use crate::known::basis::CompactionBasis;
+use crate::partition_log::{Log, Trimming};
+use ottla_storage::offload;
+use ottla_types::Offset;
+
+impl Log {
+    /// After a read, this covers the records that were read. It lies beyond the log's end during a copy.
+    pub fn compaction_basis(&self) -> CompactionBasis {
+        let stored = *self.basis.lock();
+        if stored.end > self.log_end_offset() { stored } else { self.basis_at(stored.end) }
+    }
+
+    /// The basis that only a leader can confirm, since the records here end before it.
+    pub fn unreached_basis(&self) -> Option<CompactionBasis> {
+        let stored = *self.basis.lock();
+        (stored.end > self.log_end_offset() && self.size_bytes() > 0).then_some(stored)
+    }
+
+    /// True if this log has those records, has had them, or is copying them.
+    pub fn has_basis(&self, basis: CompactionBasis) -> bool {
+        basis.end <= self.log_start_offset()
+            || basis == self.compaction_basis()
+            || (basis.end <= self.log_end_offset() && basis == self.basis_at(basis.end))
+    }
+
+    /// True if records below `offset` may have been removed because of those from there on.
+    pub fn is_compacted_beyond(&self, offset: Offset) -> bool {
+        self.size_bytes() > 0
+            && self.local_log_start_offset() < offset
+            && offset < self.basis.lock().end
+    }
+
+    /// Sets the whole log aside and empties it, in the place of a truncation below its basis.
+    pub async fn empty_to_copy_again(self: &Arc<Self>) -> Result<(), TruncateError> {
+        let log = Arc::clone(self);
+        let job = move || {
+            ottla_types::reached!("log: a compacted log is emptied, as its basis is lost");
+            log.keep_outdated()?;
+            log.begin_anew_because(
+                log.log_start_offset(),
+                "the leader lacks records that compaction has relied on",
+            )
+        };
+        offload(&*self.shared.offload, job).await.map_err(StorageError::from)?
+    }
+
+    /// Truncates the log below its basis. It serves nothing below `offset` until it is repaired from another replica.
+    pub async fn truncate_and_repair(
+        self: &Arc<Self>,
+        offset: Offset,
+    ) -> Result<(), TruncateError> {
+        let log = Arc::clone(self);
+        let job = move || {
+            log.demand_repair(offset)?;
+            log.truncate_to_blocking(offset)?;
+            log.shared.report_damage();
+            Ok(())
+        };
+        offload(&*self.shared.offload, job).await.map_err(StorageError::from)?
+    }
+
+    fn demand_repair(&self, offset: Offset) -> Result<(), StorageError> {
+        let trimming = self.trimming.lock();
+        self.demanded_repairs.fetch_add(1, Ordering::AcqRel);
+        let removed = self.store_removal(&trimming, offset, true)?;
+        *self.removed.lock() = removed;
+        self.set_basis(&trimming, self.basis_at(offset))
+    }
+
+    pub(crate) fn basis_at(&self, end: Offset) -> CompactionBasis {
+        CompactionBasis::at(end, &self.epochs.read())
+    }
+
+    /// The basis that has to be stored before records of a log with `theirs` are appended, if it is another one.
+    pub(crate) fn basis_to_inherit(&self, theirs: CompactionBasis) -> Option<CompactionBasis> {
+        let (ours, log_end) = (*self.basis.lock(), self.log_end_offset());
+        // What the records of an emptied log relied on no longer matters.
+        let is_stale = ours.end > log_end && ours != theirs && self.size_bytes() == 0;
+        (is_stale || theirs.end > ours.end.max(log_end)).then_some(theirs)
+    }
+
+    /// Blocks if the basis changes.
+    pub(crate) fn inherit_basis(&self, theirs: CompactionBasis) -> Result<(), StorageError> {
+        let trimming = self.trimming.lock();
+        self.basis_to_inherit(theirs).map_or(Ok(()), |basis| self.set_basis(&trimming, basis))
+    }
+
+    /// Lowers the basis to the log's end, for a new leader: what it lacks is lost with its election. Blocks if it changes.
+    pub(crate) fn give_up_unreached_basis(&self) -> Result<(), StorageError> {
+        if self.basis.lock().end <= self.log_end_offset() {
+            return Ok(());
+        }
+        self.set_basis(&self.trimming.lock(), self.basis_at(self.log_end_offset()))
+    }
+
+    pub(crate) fn raise_basis(
+        &self,
+        trimming: &Trimming,
+        basis: CompactionBasis,
+    ) -> Result<(), StorageError> {
+        let is_higher = basis.end > self.basis.lock().end;
+        if is_higher { self.set_basis(trimming, basis) } else { Ok(()) }
+    }
+
+    fn set_basis(&self, trimming: &Trimming, basis: CompactionBasis) -> Result<(), StorageError> {
+        self.store_removed(trimming, self.removed_tombstones(), basis)?;
+        *self.basis.lock() = basis;
+        Ok(())
+    }
+}

@@ -1,0 +1,160 @@
+//! Elections that lose records on which compaction has relied (rule `cuts`). Node 2 has `kept` at 0 and `deleted` at 1. The
+//! others have removed the second, because of a tombstone that node 2 lacks.
+
+use std::path::Path;
+
+use super::cluster::{Cluster, eventually};
+use super::tombstones::{
+    begin_pass, compact, offsets_on, send_away, with_a_follower_that_is_away, write,
+};
+use ottla_storage::Disk;
+use ottla_topic_config::TopicConfig;
+use ottla_types::Offset;
+
+async fn elect_node_2(cluster: &mut Cluster, in_sync: usize) {
+    cluster.change(Some(2), &[2]);
+    cluster.run(2).await;
+    cluster.publish();
+    eventually("all to be in sync", || cluster.isr().len() == in_sync).await;
+}
+
+fn was_emptied(cluster: &Cluster, node: i32) -> bool {
+    let files = cluster.machine(node).disk.list(Path::new("/data/orders-0")).unwrap();
+    files.iter().any(|file| file.name.contains("outdated"))
+}
+
+/// Nodes 1 and 2 have one more record, at 2. Node 3 has copied the compacted log up to it, and is down.
+async fn with_half_a_copy() -> Cluster {
+    let mut cluster = with_a_follower_that_is_away().await;
+    cluster.log_on(1).truncate_to(Offset(2)).await.unwrap();
+    write(&cluster, "also kept", Some(b"1"));
+    cluster.run(2).await;
+    cluster.until_same(&[1, 2]).await;
+    eventually("node 2 to be in sync", || cluster.isr().len() == 2).await;
+    send_away(&mut cluster).await;
+    write(&cluster, "deleted", None);
+    compact(&cluster).await;
+    cluster.add_replica(3);
+    eventually("node 3 to be in sync", || cluster.isr().len() == 2).await;
+    cluster.change(None, &[1]);
+    cluster.publish();
+    eventually("node 3 to wait", || cluster.orders_on(3).followed_leader().is_none()).await;
+    cluster.log_on(3).truncate_to(Offset(3)).await.unwrap();
+    assert_eq!(offsets_on(&cluster, 3), [0, 2]);
+    cluster.kill(3).await;
+    cluster.fence(3);
+    cluster
+}
+
+#[tokio::test]
+async fn rule_cuts_follower_gets_back_what_it_has_compacted_even_if_the_pass_was_interrupted() {
+    for is_interrupted in [false, true] {
+        let mut cluster = with_a_follower_that_is_away().await;
+        let mut pass = begin_pass(&cluster).await;
+        let has_removed = (0..100).any(|_| {
+            pass.step(1).unwrap();
+            pass.cleaned().records.kept < pass.cleaned().records.read
+        });
+        assert!(has_removed);
+        if !is_interrupted {
+            pass.step(u64::MAX).unwrap();
+        }
+        drop(pass);
+        assert_eq!(offsets_on(&cluster, 1), [0, 2, 3]);
+        assert_eq!(cluster.log_on(1).compacted_to() == Offset::ZERO, is_interrupted);
+        elect_node_2(&mut cluster, 2).await;
+        assert_eq!(offsets_on(&cluster, 1), [0, 1], "interrupted: {is_interrupted}");
+    }
+}
+
+#[tokio::test]
+async fn rule_cuts_follower_without_its_catalog_gets_back_what_it_has_compacted() {
+    let mut cluster = with_a_follower_that_is_away().await;
+    compact(&cluster).await;
+    cluster.kill(1).await;
+    cluster.lose_catalog(1);
+    cluster.fence(1);
+    elect_node_2(&mut cluster, 1).await;
+    cluster.run(1).await;
+    eventually("node 1 to be in sync", || cluster.isr().len() == 2).await;
+    assert_eq!(offsets_on(&cluster, 1), [0, 1]);
+}
+
+#[tokio::test]
+async fn rule_cuts_copy_in_one_segment_gets_what_its_source_has_compacted() {
+    let mut cluster = with_a_follower_that_is_away().await;
+    compact(&cluster).await;
+    cluster.change(None, &[1]);
+    cluster.add_replica(3);
+    eventually("the replica", || cluster.node(3).replicas.online().len() == 1).await;
+    let log = cluster.log_on(3);
+    log.set_config(TopicConfig { segment_bytes: 1 << 20, ..TopicConfig::clone(&log.config()) });
+    cluster.change(Some(1), &[1]);
+    cluster.publish();
+    cluster.until_same(&[1, 3]).await;
+    assert_eq!((offsets_on(&cluster, 3), log.sealed_segments().len()), (vec![0, 2, 3], 0));
+    elect_node_2(&mut cluster, 3).await;
+    assert_eq!(offsets_on(&cluster, 3), [0, 1]);
+}
+
+#[tokio::test]
+async fn rule_cuts_half_a_copy_begins_again_only_if_the_next_leader_lacks_its_basis() {
+    for (leader, expected) in [(1, &[0, 2, 3, 4][..]), (2, &[0, 1, 2])] {
+        let mut cluster = with_half_a_copy().await;
+        cluster.change(Some(leader), &[leader]);
+        cluster.run(2).await;
+        cluster.run(3).await;
+        eventually("all to be in sync", || cluster.isr().len() == 3).await;
+        assert_eq!(offsets_on(&cluster, 3), expected);
+        assert_eq!(was_emptied(&cluster, 3), leader == 2);
+    }
+}
+
+#[tokio::test]
+async fn rule_cuts_half_a_copy_that_is_elected_gives_up_its_basis() {
+    let mut cluster = with_half_a_copy().await;
+    cluster.change(Some(3), &[3]);
+    cluster.run(3).await;
+    cluster.until_leading(3).await;
+    assert_eq!(cluster.log_on(3).compaction_basis().end, Offset(3));
+}
+
+#[tokio::test]
+async fn follower_only_truncates_if_no_pass_has_relied_on_the_lost_records() {
+    let mut cluster = with_a_follower_that_is_away().await;
+    drop(begin_pass(&cluster).await);
+    elect_node_2(&mut cluster, 2).await;
+    assert_eq!(offsets_on(&cluster, 1), [0, 1]);
+    assert!(!was_emptied(&cluster, 1));
+}
+
+#[tokio::test]
+async fn rule_cuts_follower_that_may_be_elected_is_repaired_and_never_emptied() {
+    for (is_in_isr, is_half_a_copy) in [(true, false), (false, false), (true, true)] {
+        let about = format!("in the ISR: {is_in_isr}, half a copy: {is_half_a_copy}");
+        let (mut cluster, node, expected) = match is_half_a_copy {
+            true => (with_half_a_copy().await, 3, &[0, 1, 2][..]),
+            false => (with_a_follower_that_is_away().await, 1, &[0, 1][..]),
+        };
+        if !is_half_a_copy {
+            compact(&cluster).await;
+        }
+        cluster.change(Some(2), &[node, 2]);
+        if !is_in_isr {
+            cluster.leave_eligible(&[node]);
+        }
+        cluster.run(2).await;
+        if is_half_a_copy {
+            cluster.run(3).await;
+        }
+        eventually("the replica", || cluster.node(node).replicas.online().len() == 1).await;
+        let log = cluster.log_on(node);
+        eventually("the repair", || {
+            cluster.node(node).directory.checkpoint_blocking().unwrap();
+            offsets_on(&cluster, node) == expected && log.segments_to_mend().is_empty()
+        })
+        .await;
+        cluster.until_same(&[2, node]).await;
+        assert_eq!((log.demanded_repairs(), was_emptied(&cluster, node)), (1, false), "{about}");
+    }
+}
