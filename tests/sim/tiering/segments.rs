@@ -82,7 +82,12 @@ impl Segments {
     pub fn note_leader(&mut self, index: PartitionId, seen: Seen) {
         let known = self.leaders.entry(index).or_default();
         let is_gone = known.epoch.is_some() && known.epoch != seen.leader_epoch;
-        let unseen_end = if is_gone { seen.longest } else { known.unseen_end.min(seen.longest) };
+        let unseen_end = match seen.leader_epoch {
+            _ if is_gone => known.unseen_end.max(seen.longest),
+            Some(_) => known.unseen_end.min(seen.longest),
+            // The replicas that have those records may be down. Only a leader shows that they were not committed.
+            None => known.unseen_end,
+        };
         *known = Leadership { epoch: seen.leader_epoch, unseen_end };
     }
 
