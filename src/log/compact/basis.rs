@@ -22,7 +22,7 @@ impl Log {
     /// The basis that only a leader can confirm, since the records here end before it.
     pub fn unreached_basis(&self) -> Option<CompactionBasis> {
         let stored = *self.basis.lock();
-        (stored.end > self.log_end_offset() && self.size_bytes() > 0).then_some(stored)
+        (stored.end > self.log_end_offset() && !self.is_empty()).then_some(stored)
     }
 
     /// True if this log has those records, has had them, or is copying them.
@@ -34,9 +34,14 @@ impl Log {
 
     /// True if records below `offset` may have been removed because of those from there on.
     pub fn is_compacted_beyond(&self, offset: Offset) -> bool {
-        self.size_bytes() > 0
-            && self.local_log_start_offset() < offset
-            && offset < self.basis.lock().end
+        let end = match self.basis.lock().end {
+            // 0.3.0 leaves no note of a compacted log that it has copied, or of a pass that was interrupted.
+            Offset::ZERO if self.config().cleanup_compact => {
+                self.active().base_offset().min(self.high_watermark())
+            }
+            end => end,
+        };
+        self.local_log_start_offset() < offset && offset < end
     }
 
     /// Sets the whole log aside and empties it, in the place of a truncation below its basis.
@@ -60,6 +65,7 @@ impl Log {
     ) -> Result<(), TruncateError> {
         let log = Arc::clone(self);
         let job = move || {
+            ottla_types::reached!("log: a compacted log is repaired, as its basis is lost");
             log.demand_repair(offset)?;
             log.truncate_to_blocking(offset)?;
             log.shared.report_damage();
@@ -70,9 +76,9 @@ impl Log {
 
     fn demand_repair(&self, offset: Offset) -> Result<(), StorageError> {
         let trimming = self.trimming.lock();
-        self.demanded_repairs.fetch_add(1, Ordering::AcqRel);
         let removed = self.store_removal(&trimming, offset, true)?;
         *self.removed.lock() = removed;
+        self.demanded_repairs.fetch_add(1, Ordering::AcqRel);
         self.set_basis(&trimming, self.basis_at(offset))
     }
 
@@ -84,7 +90,7 @@ impl Log {
     pub(crate) fn basis_to_inherit(&self, theirs: CompactionBasis) -> Option<CompactionBasis> {
         let (ours, log_end) = (*self.basis.lock(), self.log_end_offset());
         // What the records of an emptied log relied on no longer matters.
-        let is_stale = ours.end > log_end && ours != theirs && self.size_bytes() == 0;
+        let is_stale = ours.end > log_end && ours != theirs && self.is_empty();
         (is_stale || theirs.end > ours.end.max(log_end)).then_some(theirs)
     }
 
@@ -99,6 +105,11 @@ impl Log {
         if self.basis.lock().end <= self.log_end_offset() {
             return Ok(());
         }
+        tracing::warn!(
+            log = %self.topic_partition,
+            "this replica leads without the records from offset {} on. It lacks the older values that they had superseded, too",
+            self.log_end_offset()
+        );
         self.set_basis(&self.trimming.lock(), self.basis_at(self.log_end_offset()))
     }
 

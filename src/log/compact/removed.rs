@@ -44,11 +44,27 @@ impl RemovedTombstones {
             (Self { is_mixed, ..Self::from_field(&removed) }, CompactionBasis::from_field(&basis))
         }))
     }
+}
 
-    /// For a log without a valid file, such as one that Kafka or 0.3.0 has compacted. The id is the same after each start.
-    pub(crate) fn assumed(shared: &DirectoryShared, end: Offset) -> Self {
-        Self { end, id: shared.id.0.as_u64_pair().1.cast_signed(), is_mixed: false }
-    }
+/// What a log that is opened lacks, and its basis. `file` is `Some(None)` if it is damaged. Without a valid one, as after
+/// Kafka or 0.3.0, the catalog's offsets stand in for it.
+pub(crate) fn recovered(
+    shared: &DirectoryShared,
+    file: Option<Option<(RemovedTombstones, CompactionBasis)>>,
+    compacted: Option<Offset>,
+    high_watermark: Offset,
+    basis_at: impl Fn(Offset) -> CompactionBasis,
+) -> (RemovedTombstones, CompactionBasis) {
+    // The id is the same after each start.
+    let id = shared.id.0.as_u64_pair().1.cast_signed();
+    let assumed = |end| RemovedTombstones { end, id, is_mixed: false };
+    let (removed, basis) = match file {
+        Some(Some(stored)) => stored,
+        Some(None) => (assumed(high_watermark), basis_at(high_watermark)),
+        None => (compacted.map(assumed).unwrap_or_default(), CompactionBasis::default()),
+    };
+    // 0.3.0 may have compacted the log since the file was written.
+    (removed, compacted.map(basis_at).filter(|it| it.end > basis.end).unwrap_or(basis))
 }
 
 impl Log {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use crate::compact::removed::REMOVED_FILE;
+use crate::compact::removed::{self, REMOVED_FILE};
 use crate::directory::damage::DamageNotes;
 use crate::directory::tail::{MAX_SEARCHED_BYTES, NoBatch, Tail, check_batch};
 use crate::directory::to_open::LogToOpen;
@@ -559,7 +559,13 @@ impl<'a> Recovery<'a> {
         let recovery_point =
             if self.summary.rebuilt { self.local_start } else { self.recovery_point };
         let compacted = self.stored.compacted.unwrap_or(Offset::ZERO);
-        let (removed, basis) = self.compaction(compacted, high_watermark);
+        let (removed, basis) = removed::recovered(
+            self.shared,
+            self.removed,
+            (compacted > self.local_start).then_some(compacted),
+            high_watermark,
+            |end| CompactionBasis::at(end.min(log_end), &self.tail.epochs),
+        );
         if compacted > log_end {
             // Correct it before anything is appended there.
             let id = TopicIdPartition {
@@ -610,28 +616,6 @@ impl<'a> Recovery<'a> {
         forget_what_is_gone(&opened, &self.stored.segments, &self.stored.aborted)?;
         opened.correct_start_file(self.start_file)?;
         Ok(opened)
-    }
-
-    /// What compaction has removed and relied on. Without a valid file, that is judged by the catalog's two offsets.
-    fn compaction(
-        &self,
-        compacted: Offset,
-        high_watermark: Offset,
-    ) -> (RemovedTombstones, CompactionBasis) {
-        let assumed = |end| RemovedTombstones::assumed(self.shared, end);
-        let basis_at =
-            |end: Offset| CompactionBasis::at(end.min(self.log_end()), &self.tail.epochs);
-        let is_compacted = compacted > self.local_start;
-        match self.removed {
-            // 0.3.0 may have compacted the log since the file was written.
-            Some(Some((removed, basis))) if is_compacted && basis.end < compacted => {
-                (removed, basis_at(compacted))
-            }
-            Some(Some(stored)) => stored,
-            Some(None) => (assumed(high_watermark), basis_at(high_watermark)),
-            None if is_compacted => (assumed(compacted), basis_at(compacted)),
-            None => Default::default(),
-        }
     }
 
     /// Notes the outcome as incidents, which the catalog keeps.

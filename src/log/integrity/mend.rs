@@ -173,10 +173,12 @@ impl Mending {
     /// Notes the basis of the other replica's compacted log. This log then has it too.
     ///
     /// # Errors
-    /// [`MendError::NotYet`] if this log has other records there: one of the two has yet to be truncated.
-    pub fn note_basis(&mut self, theirs: CompactionBasis) -> Result<(), MendError> {
-        if theirs.end <= self.log.log_end_offset() && !self.log.has_basis(theirs) {
-            return Err(MendError::NotYet("the other replica's log has diverged"));
+    /// [`MendError::NotYet`] if this log lacks those records: one of the two may have yet to be truncated. Only a leader's
+    /// basis is certain to come.
+    pub fn note_basis(&mut self, theirs: CompactionBasis, leads: bool) -> Result<(), MendError> {
+        let will_come = leads && theirs.end > self.log.log_end_offset();
+        if !will_come && !self.log.has_basis(theirs) {
+            return Err(MendError::NotYet("the other replica's log may have diverged"));
         }
         self.file.basis = theirs;
         Ok(())

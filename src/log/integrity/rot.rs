@@ -112,8 +112,13 @@ impl Log {
     }
 
     /// Returns the offset up to which a reader may read from `from` on, at most `limit`. Fails if
-    /// `from` itself is damaged.
+    /// `from` itself is damaged, or lies in a compacted part whose repair has not ended.
     pub(crate) fn undamaged_limit(&self, from: Offset, limit: Offset) -> Result<Offset, ReadError> {
+        let removed = self.removed_tombstones();
+        if removed.is_mixed && from < removed.end {
+            let reason = "the repair of this compacted log has not ended".to_owned();
+            return Err(ReadError::Damaged { from, to: removed.end, reason });
+        }
         let found = self.rot.found.load();
         if found.is_empty() {
             return Ok(limit);

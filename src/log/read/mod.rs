@@ -7,9 +7,10 @@
 //!
 //! - `stretch`: finds batches that are read later, while they are sent; `leases`: limits how long these keep deleted segments
 //! - `aborted`: finds the aborted transactions among them
-//! - `lookup`: finds records by time; `headers`: reads only the headers of batches
+//! - `lookup`: finds records by time; `headers`: reads only the headers of batches; `epochs`: looks up leader epochs
 
 pub(crate) mod aborted;
+mod epochs;
 mod headers;
 pub(crate) mod leases;
 pub(crate) mod lookup;

@@ -74,7 +74,8 @@ fn rule_cuts_basis_outlives_a_crash_and_is_assumed_without_its_file() {
         settle(&directory, &log);
         write(&world, &log, &[("not compacted", Some("1"))]);
         log.set_high_watermark(log.log_end_offset());
-        assert!(!log.is_compacted_beyond(Offset(1)));
+        assert!(log.is_compacted_beyond(Offset(2)), "0.3.0 may have compacted a sealed segment");
+        assert!(!log.is_compacted_beyond(Offset(3)));
         pass(&log, LIMITS, START, 1_000).unwrap();
         directory.close_blocking().unwrap();
         if !has_file {
@@ -88,6 +89,23 @@ fn rule_cuts_basis_outlives_a_crash_and_is_assumed_without_its_file() {
 }
 
 #[test]
+fn rule_cuts_half_a_copy_without_records_takes_any_basis() {
+    let world = World::new();
+    let (directory, log) = compacted_log(&world);
+    let (lost, none) =
+        (CompactionBasis { end: Offset(9), epoch: EPOCH }, CompactionBasis::default());
+    log.inherit_basis(lost).unwrap();
+    follow(&directory, &log);
+    log.inherit_basis(none).unwrap();
+    assert_eq!(log.unreached_basis(), Some(lost));
+    log.set_high_watermark(Offset(5));
+    log.advance_log_start_blocking(Offset(5)).unwrap();
+    assert_eq!(log.unreached_basis(), None);
+    log.inherit_basis(none).unwrap();
+    assert_eq!(log.compaction_basis(), none);
+}
+
+#[test]
 fn rule_cuts_repair_inherits_the_basis_of_its_source_unless_that_has_diverged() {
     let world = World::new();
     let (directory, log) = compacted_log(&world);
@@ -95,8 +113,11 @@ fn rule_cuts_repair_inherits_the_basis_of_its_source_unless_that_has_diverged() 
     settle(&directory, &log);
     let theirs = CompactionBasis { end: Offset(2), epoch: EPOCH };
     let mut mending = Mending::begin(&log.verify_segment(Offset::ZERO).unwrap()).unwrap();
-    mending.note_basis(CompactionBasis { epoch: EPOCH.next(), ..theirs }).unwrap_err();
-    mending.note_basis(theirs).unwrap();
+    mending.note_basis(CompactionBasis { epoch: EPOCH.next(), ..theirs }, true).unwrap_err();
+    let ahead = CompactionBasis { end: Offset(3), ..theirs };
+    mending.note_basis(ahead, false).unwrap_err();
+    mending.note_basis(ahead, true).unwrap();
+    mending.note_basis(theirs, false).unwrap();
     mending.finish().unwrap();
     assert_eq!(log.compaction_basis(), theirs);
 }

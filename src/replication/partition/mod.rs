@@ -3,6 +3,7 @@
 //! - `roles`: becoming leader, follower or neither
 //! - `produce`: appends as leader, and acknowledges
 //! - `read`: decides what consumers and followers may read, and finds offsets; `records`: reads it
+//! - `compare`: finds out if a fetcher's log has diverged
 //! - `follow`: appends as follower; `without_room`: keeps up with the high watermark while the disk is full
 //! - `mirror`: appends another cluster's records as leader, and seals them
 //! - `forget`: deletes the oldest records
@@ -17,6 +18,7 @@
 //! then the state within it, then the log's own locks. No other lock is held across an await, and
 //! none while records are read.
 
+mod compare;
 mod confirm;
 mod describe;
 mod follow;
@@ -52,6 +54,7 @@ use ottla_types::{
     ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, PartitionEpoch, TopicId, TopicPartition,
 };
 
+pub use compare::{Comparison, Comparisons};
 pub use describe::{FollowerDescription, PartitionDescription};
 pub(super) use follow::{CopySource, FirstRecords, Followed, FollowedRecords};
 pub use leadership::Movements;
@@ -60,8 +63,8 @@ pub use mirror::{MirrorError, MirrorPosition, Sealing};
 use produce::Appends;
 pub use produce::{ProduceError, Produced};
 pub use read::{
-    Comparison, Comparisons, CurrentLeader, FetchPartition, FetchedPartition, Isolation,
-    ListOffset, ListOffsetCaller, ListedOffset,
+    CurrentLeader, FetchPartition, FetchedPartition, Isolation, ListOffset, ListOffsetCaller,
+    ListedOffset,
 };
 pub(super) use read::{Lookup, Reader};
 pub(super) use records::ReadLimits;

@@ -260,7 +260,8 @@ impl Repairer {
             }
             if mending.copies_whole() && !given.records.is_empty() {
                 mending.note_removed(sources.check_unchanged(given.removed_tombstones)?);
-                mending.note_basis(given.compaction_basis)?;
+                let leads = partition.followed_leader() == Some(source.node);
+                mending.note_basis(given.compaction_basis, leads)?;
             }
             mending.note_aborted(given.aborted);
             let knows_all = given.high_watermark >= to;

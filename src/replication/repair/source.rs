@@ -55,6 +55,7 @@ pub(super) struct CommittedBatches {
 
 /// A connection to another replica.
 pub(super) struct Source {
+    pub(super) node: NodeId,
     connection: Connection,
     version: i16,
 }
@@ -73,7 +74,7 @@ impl Source {
         if version < OLDEST_FETCH {
             return Err(SourceError::TooOld(version));
         }
-        Ok(Self { connection, version })
+        Ok(Self { node, connection, version })
     }
 
     /// Gets the committed batches from `from` on, in the epoch `leader_epoch`.

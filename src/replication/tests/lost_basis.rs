@@ -120,9 +120,9 @@ async fn rule_cuts_half_a_copy_that_is_elected_gives_up_its_basis() {
 }
 
 #[tokio::test]
-async fn follower_only_truncates_if_no_pass_has_relied_on_the_lost_records() {
+async fn follower_only_truncates_if_no_pass_can_have_relied_on_the_lost_records() {
     let mut cluster = with_a_follower_that_is_away().await;
-    drop(begin_pass(&cluster).await);
+    cluster.until_same(&[1]).await;
     elect_node_2(&mut cluster, 2).await;
     assert_eq!(offsets_on(&cluster, 1), [0, 1]);
     assert!(!was_emptied(&cluster, 1));
@@ -151,7 +151,7 @@ async fn rule_cuts_follower_that_may_be_elected_is_repaired_and_never_emptied() 
         let log = cluster.log_on(node);
         eventually("the repair", || {
             cluster.node(node).directory.checkpoint_blocking().unwrap();
-            offsets_on(&cluster, node) == expected && log.segments_to_mend().is_empty()
+            log.segments_to_mend().is_empty() && offsets_on(&cluster, node) == expected
         })
         .await;
         cluster.until_same(&[2, node]).await;

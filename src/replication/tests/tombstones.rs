@@ -135,6 +135,7 @@ async fn rule_tombstones_half_repaired_log_serves_nothing_below_them() {
     log.truncate_and_repair(log.log_end_offset()).await.unwrap();
     log.end_repair_blocking(0).expect_err("that repair began before the truncation");
     assert_eq!(error_at(0).await, ErrorCode::KafkaStorageError);
+    log.read(Offset::ZERO, Offset(1), 1, true).expect_err("nor may a coordinator load it");
 }
 
 #[tokio::test]

@@ -1,0 +1,32 @@
+//! Looks up leader epochs in a log's history.
+
+use crate::known::epochs::{EpochEnd, EpochFingerprint, EpochStart};
+use crate::partition_log::Log;
+use ottla_types::{LeaderEpoch, Offset};
+
+impl Log {
+    /// The latest leader epoch that the log has seen.
+    pub fn latest_epoch(&self) -> Option<LeaderEpoch> {
+        self.epochs.read().latest().map(|latest| latest.epoch)
+    }
+
+    /// All leader epochs with their start offsets, oldest first.
+    pub fn epochs(&self) -> Vec<EpochStart> {
+        self.epochs.read().entries().to_vec()
+    }
+
+    /// The leader epoch that wrote `offset`, or would write it if it is the log's end.
+    pub fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
+        self.epochs.read().epoch_at(offset)
+    }
+
+    /// The fingerprint of a leader epoch, if this replica has it.
+    pub fn fingerprint_of(&self, epoch: LeaderEpoch) -> Option<EpochFingerprint> {
+        self.epochs.read().fingerprints().get(&epoch).copied()
+    }
+
+    /// Rule `ends`: the offset at which the epoch `requested` ended in this log.
+    pub fn end_offset_for_epoch(&self, requested: LeaderEpoch) -> EpochEnd {
+        self.epochs.read().end_offset_for(requested, self.log_end_offset())
+    }
+}
