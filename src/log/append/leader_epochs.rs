@@ -12,7 +12,8 @@ use ottla_types::LeaderEpoch;
 impl Log {
     /// Durably notes that the leader epoch `epoch` begins at the log's end (rule `reigns`). Has no
     /// effect unless `epoch` is above the latest. Epochs that begin at the same time in one
-    /// directory are made durable together, off the async workers.
+    /// directory are made durable together, off the async workers. Half a copy of a compacted log
+    /// then gets an empty batch (rule `cuts`).
     pub async fn assign_epoch(self: &Arc<Self>, epoch: LeaderEpoch) -> Result<(), StorageError> {
         let new_epoch = (Arc::clone(self), epoch);
         self.shared.new_epochs.submit(&*self.shared.offload, new_epoch, begin_all).await?
@@ -24,8 +25,6 @@ impl Log {
     }
 
     fn begin(&self, epoch: LeaderEpoch) -> Result<(), StorageError> {
-        self.end_copy()?;
-        self.give_up_unreached_basis()?;
         let _writer = self.writer.lock();
         self.check_open()?;
         self.epochs.write().begin(epoch, self.log_end_offset());
@@ -35,6 +34,15 @@ impl Log {
 
 /// Begins leader epochs in logs of one directory. Returns a result for each, in their order.
 fn begin_all(new_epochs: Vec<NewEpoch>) -> Vec<Result<(), StorageError>> {
+    let settle = |(stored, (log, epoch)): (Result<(), StorageError>, &NewEpoch)| {
+        stored?;
+        log.give_up_unreached_basis(*epoch)?;
+        log.end_copy()
+    };
+    store_all(&new_epochs).into_iter().zip(&new_epochs).map(settle).collect()
+}
+
+fn store_all(new_epochs: &[NewEpoch]) -> Vec<Result<(), StorageError>> {
     let begun: Vec<Result<(), StorageError>> =
         new_epochs.iter().map(|(log, epoch)| log.begin(*epoch)).collect();
     let is_new =

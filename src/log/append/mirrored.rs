@@ -124,6 +124,17 @@ impl Log {
         Ok(())
     }
 
+    /// Brings the log's end up to `end` at least, without any record, even if the disk counts as full.
+    pub(crate) fn fill_up_to(&self, end: Offset, epoch: LeaderEpoch) -> Result<(), AppendError> {
+        let mut writer = self.writer.lock();
+        self.check_open()?;
+        self.fill_to_mirrored_end(&mut writer, epoch)?;
+        if self.log_end_offset() < end {
+            self.stamp_and_take(&mut writer, vec![self.filler(end)?], epoch)?;
+        }
+        Ok(())
+    }
+
     pub(super) fn fill_to_mirrored_end(
         &self,
         writer: &mut Writer,
@@ -177,11 +188,14 @@ impl Log {
         to: Offset,
         epoch: LeaderEpoch,
     ) -> Result<AppendInfo, AppendError> {
+        self.write_run(writer, vec![self.filler(to)?], epoch)
+    }
+
+    fn filler(&self, to: Offset) -> Result<Batch, AppendError> {
         let (log_end, last) = (self.log_end_offset(), to.plus(-1));
         let mut builder = BatchBuilder::new(if to.since(log_end) > REACH { last } else { log_end });
         builder.reach_to(last).map_err(invalid)?;
-        let filler = builder.build().and_then(|mut bytes| Batch::split_from(&mut bytes));
-        self.write_run(writer, vec![filler.map_err(invalid)?], epoch)
+        builder.build().and_then(|mut bytes| Batch::split_from(&mut bytes)).map_err(invalid)
     }
 
     fn write_aborts(
@@ -212,10 +226,19 @@ impl Log {
     fn write_run(
         &self,
         writer: &mut Writer,
-        mut run: Vec<Batch>,
+        run: Vec<Batch>,
         epoch: LeaderEpoch,
     ) -> Result<AppendInfo, AppendError> {
         self.check_writable()?;
+        self.stamp_and_take(writer, run, epoch)
+    }
+
+    fn stamp_and_take(
+        &self,
+        writer: &mut Writer,
+        mut run: Vec<Batch>,
+        epoch: LeaderEpoch,
+    ) -> Result<AppendInfo, AppendError> {
         if let Some(current) = self.latest_epoch().filter(|&current| current > epoch) {
             return Err(AppendError::StaleEpoch { got: epoch, current });
         }

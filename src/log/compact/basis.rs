@@ -6,11 +6,13 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::error::{StorageError, TruncateError};
+use crate::error::{AppendError, StorageError, TruncateError};
 use crate::known::basis::CompactionBasis;
+use crate::known::producers::Mirrored;
+use crate::known::removed::RemovedTombstones;
 use crate::partition_log::{Log, Trimming};
 use ottla_storage::offload;
-use ottla_types::Offset;
+use ottla_types::{LeaderEpoch, Offset};
 
 impl Log {
     /// After a read, this covers the records that were read. It lies beyond the log's end during a copy.
@@ -100,17 +102,42 @@ impl Log {
         self.basis_to_inherit(theirs).map_or(Ok(()), |basis| self.set_basis(&trimming, basis))
     }
 
-    /// Lowers the basis to the log's end, for a new leader: what it lacks is lost with its election. Blocks if it changes.
-    pub(crate) fn give_up_unreached_basis(&self) -> Result<(), StorageError> {
-        if self.basis.lock().end <= self.log_end_offset() {
+    /// For the leader of `epoch`: what it lacks is lost with its election. Blocks if the log ends before its basis.
+    ///
+    /// Other replicas may have those values. So an empty batch stands for their tombstones, which count as removed at once:
+    /// whoever lacks that batch copies the log again, and so does whoever loses it.
+    pub(crate) fn give_up_unreached_basis(&self, epoch: LeaderEpoch) -> Result<(), StorageError> {
+        // With a later epoch in the log, nothing is written in this one.
+        if self.basis.lock().end <= self.log_end_offset() || self.latest_epoch() != Some(epoch) {
             return Ok(());
         }
+        let trimming = self.trimming.lock();
+        let log_end = self.log_end_offset();
+        // Followers of an empty log keep nothing. A mixed one will get a follower's values. A mirror's offsets are its source's.
+        let is_mirror = self.writer.lock().producers.mirrored() == Some(Mirrored::All);
+        if self.is_empty() || self.removed_tombstones().is_mixed || is_mirror {
+            return self.set_basis(&trimming, self.basis_at(log_end));
+        }
+        ottla_types::reached!("log: half a copy of a compacted log leads");
         tracing::warn!(
             log = %self.topic_partition,
-            "this replica leads without the records from offset {} on. It lacks the older values that they had superseded, too",
-            self.log_end_offset()
+            "this replica leads with a part of a compacted log, up to offset {log_end}. Keys whose last values came later \
+             may be missing altogether"
         );
-        self.set_basis(&self.trimming.lock(), self.basis_at(self.log_end_offset()))
+        let (end, id) = (log_end.plus(1), self.shared.random.bits().cast_signed());
+        let removed = RemovedTombstones { end, id, lost_end: end, ..self.removed_tombstones() };
+        let basis = CompactionBasis { end, epoch };
+        // This comes first: after a crash the log still ends before its basis.
+        self.store_removed(&trimming, removed, basis)?;
+        *self.removed.lock() = removed;
+        *self.basis.lock() = basis;
+        // A write that a full disk refuses frees the reserve.
+        self.fill_up_to(end, epoch).or_else(|_| self.fill_up_to(end, epoch)).map_err(|error| {
+            match error {
+                AppendError::Storage(error) => error,
+                other => StorageError::Poisoned(other.to_string()),
+            }
+        })
     }
 
     pub(crate) fn raise_basis(

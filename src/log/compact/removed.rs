@@ -57,7 +57,7 @@ pub(crate) fn recovered(
 ) -> (RemovedTombstones, CompactionBasis) {
     // The id is the same after each start.
     let id = shared.id.0.as_u64_pair().1.cast_signed();
-    let assumed = |end| RemovedTombstones { end, id, is_mixed: false };
+    let assumed = |end| RemovedTombstones { end, id, ..RemovedTombstones::default() };
     let (removed, basis) = match file {
         Some(Some(stored)) => stored,
         Some(None) => (assumed(high_watermark), basis_at(high_watermark)),
@@ -128,13 +128,21 @@ impl Log {
         }
         if self.size_bytes() > 0 || !self.open_transactions().is_empty() {
             ottla_types::reached!("log: a follower that would miss tombstones begins anew");
-            tracing::warn!(
-                log = %self.topic_partition,
-                "this replica ends at offset {}, and its leader may have compacted tombstones away up to {}. So it copies the \
-                 whole log again, and then deletes what it has set aside",
-                self.log_end_offset(),
-                theirs.end
-            );
+            let (log, end) = (&self.topic_partition, self.log_end_offset());
+            match end < theirs.lost_end {
+                true => tracing::warn!(
+                    %log,
+                    "an election has lost values of this compacted log below offset {}. So this replica copies the whole log \
+                     again. The files that it sets aside stay, and may have the only copy of those values",
+                    theirs.lost_end
+                ),
+                false => tracing::warn!(
+                    %log,
+                    "this replica ends at offset {end}, and its leader may have compacted tombstones away up to {}. So it \
+                     copies the whole log again, and then deletes what it has set aside",
+                    theirs.end
+                ),
+            }
             self.keep_outdated()?;
             self.begin_anew_because(
                 start.max(self.log_start_offset()),
@@ -167,9 +175,8 @@ impl Log {
         end: Offset,
         is_mixed: bool,
     ) -> Result<RemovedTombstones, StorageError> {
-        let id = self.shared.random.bits().cast_signed();
-        let removed =
-            RemovedTombstones { end: end.max(self.removed_tombstones().end), id, is_mixed };
+        let (id, before) = (self.shared.random.bits().cast_signed(), self.removed_tombstones());
+        let removed = RemovedTombstones { end: end.max(before.end), id, is_mixed, ..before };
         let basis = *self.basis.lock();
         self.store_removed(trimming, removed, basis).map(|()| removed)
     }

@@ -10,6 +10,8 @@ pub struct RemovedTombstones {
     pub end: Offset,
     /// Random, and drawn again whenever more are removed.
     pub(crate) id: i64,
+    /// A leader was elected that lacked values below this offset (rule `cuts`). They count as deleted.
+    pub(crate) lost_end: Offset,
     /// True while a repair has replaced only some segments by those of another replica. A record below `end` may be back
     /// without its tombstone then. Also true while a repair is demanded (rule `cuts`). This is not sent.
     pub is_mixed: bool,
@@ -17,10 +19,11 @@ pub struct RemovedTombstones {
 
 impl RemovedTombstones {
     pub fn from_field(field: &Removed) -> Self {
-        Self { end: Offset(field.end_offset), id: field.id, is_mixed: false }
+        let (end, lost_end) = (Offset(field.end_offset), Offset(field.lost_end_offset));
+        Self { end, id: field.id, lost_end, is_mixed: false }
     }
 
     pub fn to_field(self) -> Removed {
-        Removed { end_offset: self.end.0, id: self.id }
+        Removed { end_offset: self.end.0, id: self.id, lost_end_offset: self.lost_end.0 }
     }
 }

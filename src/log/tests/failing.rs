@@ -56,7 +56,7 @@ fn a_failed_sync_is_never_taken_for_a_success() {
 fn any_failed_sync_of_a_segment_or_its_folder_takes_directory_offline() {
     type Work = fn(&Log) -> Result<(), TruncateError>;
     const THEIRS: RemovedTombstones =
-        RemovedTombstones { end: Offset(1_000), id: 7, is_mixed: false };
+        RemovedTombstones { end: Offset(1_000), id: 7, lost_end: Offset::ZERO, is_mixed: false };
     let works: [(&str, Work); 7] = [
         ("set aside", |log| Ok(log.set_aside_from_blocking(Offset(40))?)),
         ("copy again", |log| log.prepare_to_copy_blocking(THEIRS, Offset::ZERO)),

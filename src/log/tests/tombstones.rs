@@ -10,7 +10,8 @@ use ottla_record::EndTransactionMarker;
 use ottla_storage::Disk;
 use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
-const THEIRS: RemovedTombstones = RemovedTombstones { end: Offset(10), id: 7, is_mixed: false };
+const THEIRS: RemovedTombstones =
+    RemovedTombstones { end: Offset(10), id: 7, lost_end: Offset::ZERO, is_mixed: false };
 
 fn compact_after(hours: i64, world: &World, directory: &LogDirectory, log: &Arc<Log>) {
     write(world, log, &[("other", Some("1"))]);
@@ -103,6 +104,26 @@ fn rule_cuts_half_a_copy_without_records_takes_any_basis() {
     assert_eq!(log.unreached_basis(), None);
     log.inherit_basis(none).unwrap();
     assert_eq!(log.compaction_basis(), none);
+}
+
+#[test]
+fn rule_cuts_half_a_copy_that_leads_gets_an_empty_batch_even_on_a_full_disk() {
+    for (has_records, is_mixed, end) in [(true, false, 6), (true, true, 5), (false, false, 0)] {
+        let world = World::new();
+        let (directory, log) = compacted_log(&world);
+        log.prepare_to_copy_blocking(RemovedTombstones { is_mixed, ..THEIRS }, Offset::ZERO)
+            .unwrap();
+        log.inherit_basis(CompactionBasis { end: THEIRS.end, epoch: EPOCH }).unwrap();
+        if has_records {
+            follow(&directory, &log);
+        }
+        log.shared.note_refusal();
+        assert!(log.lacks_room());
+        log.assign_epoch_blocking(EPOCH.next()).unwrap();
+        let ends = [log.log_end_offset(), log.compaction_basis().end, log.removed_tombstones().end];
+        assert_eq!(ends, [Offset(end); 3], "records: {has_records}, mixed: {is_mixed}");
+        assert_eq!(removed_after_a_crash(&world), log.removed_tombstones());
+    }
 }
 
 #[test]

@@ -50,8 +50,10 @@ impl Log {
         let passed: Vec<_> =
             self.writer.lock().outdated.extract_if(.., |it| it.end < offset).collect();
         for OutdatedFile { epoch, end, path } in passed {
-            // After an unclean election other records have got their offsets. Then the file stays.
-            if self.epoch_at(end.plus(-1)) == Some(epoch) {
+            // After an unclean election other records have got their offsets, or its values are lost. Then the file stays.
+            if self.epoch_at(end.plus(-1)) == Some(epoch)
+                && end >= self.removed_tombstones().lost_end
+            {
                 ottla_types::reached!("log: an outdated copy is deleted");
                 match self.shared.discard_file(&path, Duration::ZERO) {
                     Err(error) if !error.is_not_found() => tracing::warn!(%error, "the file stays"),

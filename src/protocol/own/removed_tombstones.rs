@@ -9,5 +9,7 @@ message! {
         end_offset: i64 [0..];
         /// Changes whenever more are removed.
         id: i64 [0..];
+        /// An election has lost values below this offset.
+        lost_end_offset: i64 [0.., tag 0];
     }
 }

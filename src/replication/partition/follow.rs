@@ -397,8 +397,8 @@ impl Partition {
         let may_empty = self.with_follower(|state, _| state.is_eligible) == Some(false);
         tracing::warn!(
             partition = %self.topic_partition,
-            "this compacted log may lack values that lost records from offset {offset} on had superseded, so it is {} again",
-            if may_empty { "set aside and fetched" } else { "repaired before it is read" }
+            "an election has lost records, and compaction may have removed the older values of their keys. So this log is {}",
+            if may_empty { "set aside and fetched again" } else { "repaired before it is read" }
         );
         match may_empty {
             true => self.log().empty_to_copy_again().await,

@@ -111,12 +111,33 @@ async fn rule_cuts_half_a_copy_begins_again_only_if_the_next_leader_lacks_its_ba
 }
 
 #[tokio::test]
-async fn rule_cuts_half_a_copy_that_is_elected_gives_up_its_basis() {
+async fn rule_cuts_replicas_agree_with_half_a_copy_that_is_elected_and_keep_their_values_aside() {
+    // Node 2 ends before node 3, or just where that does.
+    for end in [2, 3] {
+        let mut cluster = with_half_a_copy().await;
+        cluster.change(None, &[3]);
+        cluster.run(2).await;
+        eventually("the replica", || cluster.node(2).replicas.online().len() == 1).await;
+        cluster.log_on(2).truncate_to(Offset(end)).await.unwrap();
+        cluster.change(Some(3), &[3]);
+        cluster.run(3).await;
+        eventually("all to be in sync", || cluster.isr().len() == 3).await;
+        for node in 1..=3 {
+            assert_eq!(offsets_on(&cluster, node), [0, 2], "node {node}, from {end}");
+            cluster.node(node).directory.checkpoint_blocking().unwrap();
+        }
+        assert!(was_emptied(&cluster, 2), "from {end}");
+    }
+}
+
+#[tokio::test]
+async fn rule_cuts_half_a_copy_that_has_led_gets_the_values_of_the_next_leader() {
     let mut cluster = with_half_a_copy().await;
     cluster.change(Some(3), &[3]);
     cluster.run(3).await;
     cluster.until_leading(3).await;
-    assert_eq!(cluster.log_on(3).compaction_basis().end, Offset(3));
+    elect_node_2(&mut cluster, 3).await;
+    assert_eq!(offsets_on(&cluster, 3), [0, 1, 2]);
 }
 
 #[tokio::test]
