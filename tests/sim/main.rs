@@ -171,3 +171,8 @@ fn tiered_topics_keep_their_records() {
 fn compacted_topics_keep_the_last_values() {
     seeds::run_all(Options::compaction, 2);
 }
+
+#[test]
+fn compacted_replicas_agree_after_unclean_elections() {
+    seeds::run_all(Options::unclean_compaction, 2);
+}

@@ -201,7 +201,8 @@ impl Options {
     /// Returns the topic that loses committed records in unclean elections, if there is one.
     pub fn unclean_topic(&self) -> Option<&'static str> {
         let pairs = self.quorum_outage.is_some_and(|it| it.is_unclean).then_some(PAIRS);
-        pairs.or(self.plan.is_unclean().then_some(TOPIC))
+        let table = self.plan.loses_values.then_some(table::TABLE);
+        pairs.or(table).or(self.plan.is_unclean().then_some(TOPIC))
     }
 
     /// Returns a run in which one disk is full for a while, and nothing else fails.
@@ -477,6 +478,19 @@ impl Options {
                 _ => Weights::of_old_records(),
             },
             ..Options::steady(seed)
+        }
+    }
+
+    /// Returns a run with a compacted topic that loses records in unclean elections.
+    pub fn unclean_compaction(seed: u64) -> Options {
+        let usual = Options::compaction(seed);
+        Options {
+            // All replicas but one can be down while there is a quorum.
+            nodes: [3, 5, 5][mix(seed ^ 0x0de5) as usize % 3],
+            plan: Plan { loses_values: true, reassigns: false, ..usual.plan },
+            hasty: true,
+            weights: Weights::of_crashes(),
+            ..usual
         }
     }
 

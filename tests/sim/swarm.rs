@@ -15,7 +15,7 @@ use crate::tiering::plan::{Retention, TieringPlan};
 use crate::workload::plan::Plan;
 
 /// Runs that are about one thing. Their checks need a cluster in which little else happens.
-const SINGLE: [fn(u64) -> Options; 10] = [
+const SINGLE: [fn(u64) -> Options; 11] = [
     Options::of,
     Options::of,
     Options::scenarios,
@@ -25,6 +25,7 @@ const SINGLE: [fn(u64) -> Options; 10] = [
     Options::streams,
     Options::tiering,
     Options::compaction,
+    Options::unclean_compaction,
     Options::quorum_outages,
 ];
 
@@ -36,7 +37,8 @@ pub fn options(seed: u64) -> Options {
         _ => mixture(seed, random),
     };
     // Under most other faults the ISR is too seldom whole for tombstones to go.
-    if (options.plan.only_compacts() && random.below(2) == 0) || options.quorum_outage.is_some() {
+    let keeps_faults = options.plan.only_compacts() && random.below(2) == 0;
+    if keeps_faults || options.plan.loses_values || options.quorum_outage.is_some() {
         return options;
     }
     Options { weights: Weights::drawn(random), ..options }

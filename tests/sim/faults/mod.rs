@@ -4,6 +4,7 @@
 //! - [`weights`]: how often each comes
 //! - [`losses`]: the machines that may lose data at the moment, so that no promise is broken
 //! - [`quorum_outages`]: long times without a controller, for all brokers or some
+//! - [`stranding`]: elections of a replica that has only a part of a compacted log
 //! - [`scenario`]: in some runs faults come in an order that does harm, not at random
 //!
 //! A fault begins, lasts and ends; several may last at a time.
@@ -15,6 +16,7 @@ mod kind;
 mod losses;
 mod quorum_outages;
 mod scenario;
+mod stranding;
 mod weights;
 
 use std::collections::BTreeMap;
@@ -75,6 +77,8 @@ pub struct Faults {
     deposes: bool,
     /// True if nothing fails except that a follower dies, and its leader as soon as it is back.
     strands: bool,
+    /// True if nothing fails except that the compacted topic's replicas die in turn.
+    strands_table: bool,
     /// The last time at which there was no active controller, in runs that depose.
     vacant_at: Duration,
     /// The leader that dies next.
@@ -123,6 +127,8 @@ impl Faults {
             steady: options.steady,
             deposes: options.queue.is_some_and(|queue| queue.deposes),
             strands: options.plan.is_unclean(),
+            strands_table: options.plan.loses_values
+                && !mix(options.seed ^ 0x57a0).is_multiple_of(3),
             vacant_at: Duration::ZERO,
             left_alone: None,
             fills: options.fills.then_some(1 + (mix(options.seed ^ 0xf111) % 3) as i32),
@@ -202,6 +208,12 @@ impl Faults {
         }
         if self.strands {
             self.strand(sim, machines, around);
+            return;
+        }
+        if self.strands_table {
+            if now >= STRANDS && self.planned.is_empty() && self.losses.is_whole(machines) {
+                self.planned = stranding::plan(machines, now, &*self.random);
+            }
             return;
         }
         self.next = now + Duration::from_millis(100 + self.random.below(900)) / self.haste;

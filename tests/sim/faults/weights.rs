@@ -81,6 +81,12 @@ impl Weights {
         Weights(families.map(|family| (family, 1)).to_vec())
     }
 
+    /// Faults that make one replica lead while the other is away.
+    pub fn of_crashes() -> Weights {
+        use Family::{Cut, Kill, KillWithin, Pause, PowerWithin};
+        Weights(vec![(Kill, 4), (KillWithin, 2), (PowerWithin, 1), (Cut, 1), (Pause, 1)])
+    }
+
     /// Faults that take old records from a replica, among others that let the ISR be whole at times.
     pub fn of_old_records() -> Weights {
         let losses = [

@@ -37,6 +37,8 @@ pub struct Plan {
     pub keeps_offsets: bool,
     /// True if clients write to a compacted topic too.
     pub compacts: bool,
+    /// True if that topic loses records in unclean elections.
+    pub loses_values: bool,
     /// The number of clients that create topics, use them and delete them.
     pub founders: u32,
     /// True if a client changes the topic's configuration and deletes its oldest records.
@@ -108,6 +110,7 @@ impl Plan {
             votes: mix(seed ^ 0x70fe).is_multiple_of(4),
             visits_kafka: false,
             compacts: false,
+            loses_values: false,
             leisure: 1,
             extras: Extras::default(),
             tiering: None,
@@ -142,6 +145,7 @@ impl Plan {
             votes: false,
             visits_kafka: false,
             compacts: false,
+            loses_values: false,
             leisure: 1,
             extras: Extras::default(),
             tiering: None,

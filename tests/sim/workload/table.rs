@@ -1,5 +1,6 @@
 //! A compacted topic whose tombstones and transaction markers soon expire. In the end every replica must have the last
-//! acknowledged value of each key: no deleted one, and no aborted one (rule `tombstones`).
+//! acknowledged value of each key: no deleted one, and no aborted one (rule `tombstones`). With unclean elections any
+//! write may be lost, but the replicas must still agree (rule `cuts`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -118,20 +119,25 @@ pub fn read(log: &Log) -> Result<Table, Box<dyn std::error::Error>> {
 /// Creates the topic, and writes to it until `until`, with transactions and without.
 pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
     let random = around.random(TABLE);
-    let config = [
+    let is_unclean = around.plan.loses_values;
+    let mut config = vec![
         ("cleanup.policy", "compact"),
         ("delete.retention.ms", pick(&*random, &["0", "0", "700"])),
         ("internal.segment.bytes", "1500"),
         ("min.cleanable.dirty.ratio", "0.01"),
         ("min.compaction.lag.ms", "0"),
     ];
+    if is_unclean {
+        config.extend([("unclean.leader.election.enable", "true"), ("min.insync.replicas", "1")]);
+    }
     let config = config
+        .into_iter()
         .map(|(name, value)| CreatableTopicConfig { name: name.into(), value: Some(value.into()) });
     let topic = CreatableTopic {
         name: TABLE.into(),
         num_partitions: 1,
-        replication_factor: 3,
-        configs: config.to_vec(),
+        replication_factor: if is_unclean && around.nodes == 3 { 2 } else { 3 },
+        configs: config.collect(),
         ..Default::default()
     };
     admin::insist_on(&around, &topic).await;
@@ -145,7 +151,8 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
     futures::future::join3(
         change_policy(&around, &*random, until),
         writer("plain").run_plain(until),
-        writer("atomic").run_transactions(until),
+        // A lost marker would leave its transaction open for good.
+        writer("atomic").run_transactions(if is_unclean { Duration::ZERO } else { until }),
     )
     .await;
     Ok(())
@@ -177,7 +184,7 @@ impl Writer<'_> {
         while self.around.trace.now() < until {
             let write = self.draw().await;
             let is_acknowledged = self.send(&write, None).await.is_some();
-            self.around.table.note(write, is_acknowledged);
+            self.around.table.note(write, is_acknowledged && !self.around.plan.loses_values);
         }
     }
 

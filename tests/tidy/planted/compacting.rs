@@ -31,3 +31,43 @@ pub const BUGS: &[Bug] = &[
         )],
     },
 ];
+
+/// Those that show only when an election loses records.
+pub const UNCLEAN_BUGS: &[Bug] = &[
+    Bug {
+        name: "truncates-below-basis",
+        breaks: "a follower drops the records that had superseded others, and does not get those back (rule `cuts`)",
+        edits: &[(
+            "src/log/compact/basis.rs",
+            "self.local_log_start_offset() < offset && offset < end",
+            "!PLANTED && self.local_log_start_offset() < offset && offset < end",
+        )],
+    },
+    Bug {
+        name: "inherits-no-basis",
+        breaks: "a follower does not note that the records which it copies are compacted (rule `cuts`)",
+        edits: &[(
+            "src/log/compact/basis.rs",
+            "(is_stale || theirs.end > ours.end.max(log_end))",
+            "(!PLANTED && (is_stale || theirs.end > ours.end.max(log_end)))",
+        )],
+    },
+    Bug {
+        name: "confirms-any-basis",
+        breaks: "a leader lets a half copy go on without the records on which it relies (rule `cuts`)",
+        edits: &[(
+            "src/replication/partition/compare.rs",
+            "let lacks_basis = is_defined(at_end)",
+            "let lacks_basis = !PLANTED && is_defined(at_end)",
+        )],
+    },
+    Bug {
+        name: "half-copy-leads-unmarked",
+        breaks: "followers keep values that the elected half of a copy lacks (rule `cuts`)",
+        edits: &[(
+            "src/log/compact/basis.rs",
+            ".is_mixed || is_mirror {",
+            ".is_mixed || is_mirror || PLANTED {",
+        )],
+    },
+];

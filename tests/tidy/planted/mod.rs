@@ -106,6 +106,8 @@ impl Bug {
             "tiered_topics_keep"
         } else if is_among(compacting::BUGS) {
             "compacted_topics_keep"
+        } else if is_among(compacting::UNCLEAN_BUGS) {
+            "compacted_replicas_agree"
         } else if is_among(streams::BUGS) {
             "streams_tasks_have"
         } else {
@@ -121,6 +123,7 @@ fn all() -> impl Iterator<Item = &'static Bug> {
         outages::BUGS,
         logs::BUGS,
         compacting::BUGS,
+        compacting::UNCLEAN_BUGS,
         deciding::BUGS,
         serving::BUGS,
         transactions::BUGS,
