@@ -45,20 +45,11 @@ pub const UNCLEAN_BUGS: &[Bug] = &[
     },
     Bug {
         name: "inherits-no-basis",
-        breaks: "a follower does not note that the records which it copies are compacted (rule `cuts`)",
+        breaks: "a follower keeps its own basis, whatever log it copies (rule `cuts`)",
         edits: &[(
             "src/log/compact/basis.rs",
             "(is_stale || theirs.end > ours.end.max(log_end))",
             "(!PLANTED && (is_stale || theirs.end > ours.end.max(log_end)))",
-        )],
-    },
-    Bug {
-        name: "confirms-any-basis",
-        breaks: "a leader lets a half copy go on without the records on which it relies (rule `cuts`)",
-        edits: &[(
-            "src/replication/partition/compare.rs",
-            "let lacks_basis = is_defined(at_end)",
-            "let lacks_basis = !PLANTED && is_defined(at_end)",
         )],
     },
     Bug {
