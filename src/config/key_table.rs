@@ -259,7 +259,7 @@ pub static KEYS: &[Key] = key_table! {
     "offsets.topic.replication.factor" Int(1, MAX_SHORT), Some("3"), ReadOnly,
         "How many replicas __consumer_offsets is made with; fewer brokers than that refuse groups. If not set: one for each broker, up to 3, also for those that join later.";
     "offsets.topic.segment.bytes" Int(1, MAX_INT), Some("104857600"), ReadOnly,
-        "How long a segment of __consumer_offsets may be.";
+        "How long a segment of __consumer_offsets may be. Less than 1 MiB counts as 1 MiB.";
     "ottla.balance" Text(&["automatic", "on-request", "off"]), None, ClusterWide,
         "Whether the cluster balances and heals itself: automatic, only on request, or not at all. Set it for all brokers. The default is automatic for clusters that were formed by a release that can, else on-request.";
     "ottla.balance.after.ms" Long(0, MAX_LONG), Some("300000"), ClusterWide,
@@ -384,7 +384,7 @@ pub static KEYS: &[Key] = key_table! {
     "share.coordinator.state.topic.replication.factor" Int(1, MAX_SHORT), Some("3"), ReadOnly,
         "How many replicas __share_group_state is made with; fewer brokers than that refuse share groups. If not set: one for each broker, up to 3, also for those that join later.";
     "share.coordinator.state.topic.segment.bytes" Int(1, MAX_INT), Some("104857600"), ReadOnly,
-        "How long a segment of __share_group_state may be.";
+        "How long a segment of __share_group_state may be. Less than 1 MiB counts as 1 MiB.";
     "share.coordinator.write.timeout.ms" Int(1, MAX_INT), Some("5000"), ReadOnly,
         "How long an answer of a share coordinator waits for the replicas of its records.";
     "socket.request.max.bytes" Int(1, MAX_INT), Some("104857600"), ReadOnly,
@@ -402,7 +402,7 @@ pub static KEYS: &[Key] = key_table! {
     "transaction.state.log.replication.factor" Int(1, MAX_SHORT), Some("3"), ReadOnly,
         "How many replicas __transaction_state is made with; fewer brokers than that refuse transactions. If not set: one for each broker, up to 3, also for those that join later.";
     "transaction.state.log.segment.bytes" Int(1, MAX_INT), Some("104857600"), ReadOnly,
-        "How long a segment of __transaction_state may be.";
+        "How long a segment of __transaction_state may be. Less than 1 MiB counts as 1 MiB.";
     "transactional.id.expiration.ms" Int(1, MAX_INT), Some("604800000"), ReadOnly,
         "How long a transactional id is remembered after its last transaction.";
 };

@@ -180,7 +180,7 @@ impl AutoCreate {
                 configs.push(("compression.type", "uncompressed".to_owned()));
                 let min_isr = self.internal.min_isr(topic, factor);
                 configs.extend(min_isr.map(|it| ("min.insync.replicas", it.to_string())));
-                configs.push(("segment.bytes", transactions.topic_segment_bytes.to_string()));
+                configs.push(segment_bytes(transactions.topic_segment_bytes));
                 configs.push(("unclean.leader.election.enable", "false".to_owned()));
                 (transactions.topic_partitions, replicas)
             }
@@ -191,7 +191,7 @@ impl AutoCreate {
                     ("compression.type", "producer".to_owned()),
                     ("retention.ms", "-1".to_owned()),
                     ("retention.bytes", "-1".to_owned()),
-                    ("segment.bytes", self.shares.topic_segment_bytes.to_string()),
+                    segment_bytes(self.shares.topic_segment_bytes),
                 ];
                 let min_isr = self.internal.min_isr(topic, factor);
                 configs.extend(min_isr.map(|it| ("min.insync.replicas", it.to_string())));
@@ -202,14 +202,14 @@ impl AutoCreate {
                 configs.push(("compression.type", "producer".to_owned()));
                 // Set, so that no small default of the broker's keeps out a batch of 500 segments.
                 configs.push(("max.message.bytes", (8 << 20).to_string()));
-                configs.push(("segment.bytes", (16 << 20).to_string()));
+                configs.push(segment_bytes(16 << 20));
                 let min_isr = self.internal.min_isr(topic, factor);
                 configs.extend(min_isr.map(|it| ("min.insync.replicas", it.to_string())));
                 (self.remote_partitions, replicas)
             }
             name @ (topic_name::CONSUMER_OFFSETS | topic_name::GROUP_HISTORY) => {
                 configs.push(("compression.type", "producer".to_owned()));
-                configs.push(("segment.bytes", groups.topic_segment_bytes.to_string()));
+                configs.push(segment_bytes(groups.topic_segment_bytes));
                 let is_history = name == topic_name::GROUP_HISTORY;
                 let partitions =
                     if is_history { HISTORY_PARTITIONS } else { groups.topic_partitions };
@@ -230,6 +230,11 @@ impl AutoCreate {
             configs: configs.collect(),
         }
     }
+}
+
+/// A broker's keys allow smaller segments than a topic's. With those the topic could never be created.
+fn segment_bytes(wanted: i32) -> (&'static str, String) {
+    ("segment.bytes", wanted.max(1 << 20).to_string())
 }
 
 /// The partitions of the topic with the history of groups. It gets few writes.

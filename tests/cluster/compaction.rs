@@ -112,10 +112,11 @@ fn consumers_continue_past_offsets_removed_by_compaction() {
 
 #[test]
 fn consumer_offsets_topic_is_compacted_and_keeps_offsets_across_a_restart() {
+    // No topic may have so small segments: they get 1 MiB.
     let mut cluster = Cluster::start(
         1,
         "log.cleaner.backoff.ms=100\noffsets.topic.num.partitions=1\n\
-         offsets.topic.replication.factor=1\noffsets.topic.segment.bytes=1048576\n",
+         offsets.topic.replication.factor=1\noffsets.topic.segment.bytes=1000\n",
     );
     cluster.create_topic("read", 100, 1, &[]);
     let consumer = |group: &str| -> BaseConsumer {
