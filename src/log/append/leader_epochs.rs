@@ -13,7 +13,7 @@ impl Log {
     /// Durably notes that the leader epoch `epoch` begins at the log's end (rule `reigns`). Has no
     /// effect unless `epoch` is above the latest. Epochs that begin at the same time in one
     /// directory are made durable together, off the async workers. Half a copy of a compacted log
-    /// then gets an empty batch (rule `cuts`).
+    /// then gets a batch of that epoch (rule `cuts`).
     pub async fn assign_epoch(self: &Arc<Self>, epoch: LeaderEpoch) -> Result<(), StorageError> {
         let new_epoch = (Arc::clone(self), epoch);
         self.shared.new_epochs.submit(&*self.shared.offload, new_epoch, begin_all).await?
@@ -34,12 +34,15 @@ impl Log {
 
 /// Begins leader epochs in logs of one directory. Returns a result for each, in their order.
 fn begin_all(new_epochs: Vec<NewEpoch>) -> Vec<Result<(), StorageError>> {
-    let settle = |(stored, (log, epoch)): (Result<(), StorageError>, &NewEpoch)| {
+    let taken: Vec<_> =
+        new_epochs.iter().map(|(log, epoch)| log.take_back_last_batch(*epoch)).collect();
+    let outcomes = taken.into_iter().zip(store_all(&new_epochs));
+    let settled = new_epochs.iter().zip(outcomes).map(|((log, epoch), (last, stored))| {
         stored?;
-        log.give_up_unreached_basis(*epoch)?;
+        log.give_up_unreached_basis(*epoch, last?.as_ref())?;
         log.end_copy()
-    };
-    store_all(&new_epochs).into_iter().zip(&new_epochs).map(settle).collect()
+    });
+    settled.collect()
 }
 
 fn store_all(new_epochs: &[NewEpoch]) -> Vec<Result<(), StorageError>> {

@@ -7,11 +7,11 @@ use crate::append::AppendInfo;
 use crate::error::{AppendError, InvalidBatch};
 use crate::known::producers::Mirrored;
 use crate::partition_log::{Log, Writer};
-use ottla_record::{Batch, BatchBuilder, EndTransactionMarker, RecordError, assign};
+use ottla_record::{Batch, EndTransactionMarker, RecordError, assign};
 use ottla_types::{ErrorCode, LeaderEpoch, Offset};
 
 /// The most offsets that a segment or a batch spans beyond its first.
-const REACH: i64 = i32::MAX as i64;
+pub(super) const REACH: i64 = i32::MAX as i64;
 
 /// No source has come this far. Below it, sums of offsets cannot overflow.
 const MAX_OFFSET: Offset = Offset(1 << 62);
@@ -124,17 +124,6 @@ impl Log {
         Ok(())
     }
 
-    /// Brings the log's end up to `end` at least, without any record, even if the disk counts as full.
-    pub(crate) fn fill_up_to(&self, end: Offset, epoch: LeaderEpoch) -> Result<(), AppendError> {
-        let mut writer = self.writer.lock();
-        self.check_open()?;
-        self.fill_to_mirrored_end(&mut writer, epoch)?;
-        if self.log_end_offset() < end {
-            self.stamp_and_take(&mut writer, vec![self.filler(end)?], epoch)?;
-        }
-        Ok(())
-    }
-
     pub(super) fn fill_to_mirrored_end(
         &self,
         writer: &mut Writer,
@@ -181,23 +170,6 @@ impl Log {
         Ok(())
     }
 
-    /// Appends a batch without records that ends just before `to`. Followers copy it like any other.
-    fn fill_gap(
-        &self,
-        writer: &mut Writer,
-        to: Offset,
-        epoch: LeaderEpoch,
-    ) -> Result<AppendInfo, AppendError> {
-        self.write_run(writer, vec![self.filler(to)?], epoch)
-    }
-
-    fn filler(&self, to: Offset) -> Result<Batch, AppendError> {
-        let (log_end, last) = (self.log_end_offset(), to.plus(-1));
-        let mut builder = BatchBuilder::new(if to.since(log_end) > REACH { last } else { log_end });
-        builder.reach_to(last).map_err(invalid)?;
-        builder.build().and_then(|mut bytes| Batch::split_from(&mut bytes)).map_err(invalid)
-    }
-
     fn write_aborts(
         &self,
         writer: &mut Writer,
@@ -223,7 +195,7 @@ impl Log {
     }
 
     /// Appends batches with one write, at the offsets in their parsed headers. `run` is not empty.
-    fn write_run(
+    pub(super) fn write_run(
         &self,
         writer: &mut Writer,
         run: Vec<Batch>,
@@ -233,7 +205,7 @@ impl Log {
         self.stamp_and_take(writer, run, epoch)
     }
 
-    fn stamp_and_take(
+    pub(super) fn stamp_and_take(
         &self,
         writer: &mut Writer,
         mut run: Vec<Batch>,

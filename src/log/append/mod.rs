@@ -2,12 +2,13 @@
 //! their offsets; a leader's get theirs in `leading`.
 //!
 //! - `leading`: appends as a leader; `leader_epochs`: makes the leader epoch durable before that
-//! - `mirrored`: appends another cluster's batches as a leader, with their offsets
+//! - `mirrored`: appends another cluster's batches as a leader, with their offsets; `empty_batches`: those without records
 //! - `rolling`: decides when a segment is sealed and another begins; `extent`: the part of a segment that
 //!   batches take
 //! - `delays`: notes where the records end that a header flags
 
 mod delays;
+mod empty_batches;
 pub(crate) mod extent;
 pub(crate) mod leader_epochs;
 pub(crate) mod leading;

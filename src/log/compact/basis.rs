@@ -3,14 +3,16 @@
 //!
 //! The file of `removed` has this too. It is written before anything is removed or copied.
 
+use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::error::{AppendError, StorageError, TruncateError};
+use crate::error::{StorageError, TruncateError};
 use crate::known::basis::CompactionBasis;
 use crate::known::producers::Mirrored;
 use crate::known::removed::RemovedTombstones;
 use crate::partition_log::{Log, Trimming};
+use ottla_record::{Batch, assign};
 use ottla_storage::offload;
 use ottla_types::{LeaderEpoch, Offset};
 
@@ -102,42 +104,82 @@ impl Log {
         self.basis_to_inherit(theirs).map_or(Ok(()), |basis| self.set_basis(&trimming, basis))
     }
 
+    /// Takes the last batch off half a mirror, before `epoch` begins. A mirror's offsets are its source's, so it has none to
+    /// spare for an empty batch. Blocks if it takes one.
+    pub(crate) fn take_back_last_batch(
+        &self,
+        epoch: LeaderEpoch,
+    ) -> Result<Option<Batch>, StorageError> {
+        if self.unreached_basis().is_none()
+            || self.mirrored() != Some(Mirrored::All)
+            || self.removed_tombstones().is_mixed
+            || self.latest_epoch() > Some(epoch)
+        {
+            return Ok(None);
+        }
+        let end = self.log_end_offset();
+        // If it is corrupt, the whole log is repaired from another replica.
+        let Ok(mut read) = self.read(end.plus(-1), end, 1, true) else { return Ok(None) };
+        let last = Batch::split_from(&mut read.records).ok();
+        if last.is_some() {
+            // A crash may come before it is written again.
+            self.shared.with_reserve(|| self.set_aside_from_blocking(end.plus(-1)))?;
+        }
+        self.truncate_to_blocking(end.plus(-1)).map_err(failed)?;
+        // After such a crash the log may end in a gap, which has room for an empty one.
+        last.map_or_else(|| self.filler(end), Ok).map(Some).map_err(failed)
+    }
+
+    /// Writes the only batch of half a mirror again, which spans the log's start. Followers that lack its epoch keep nothing.
+    fn restore_only_batch(&self, batch: &Batch, epoch: LeaderEpoch) -> Result<(), StorageError> {
+        let mut bytes = batch.bytes.to_vec();
+        assign(&mut bytes, batch.header.base_offset, epoch, None).map_err(failed)?;
+        self.append_around_start_blocking(bytes.into(), epoch).map_err(failed)?;
+        self.flush_blocking()?;
+        self.set_basis(&self.trimming.lock(), self.basis_at(self.log_end_offset()))
+    }
+
     /// For the leader of `epoch`: what it lacks is lost with its election. Blocks if the log ends before its basis.
     ///
     /// Other replicas may have those values. So an empty batch stands for their tombstones, which count as removed at once:
-    /// whoever lacks that batch copies the log again, and so does whoever loses it.
-    pub(crate) fn give_up_unreached_basis(&self, epoch: LeaderEpoch) -> Result<(), StorageError> {
+    /// whoever lacks that batch copies the log again, and so does whoever loses it. A mirror writes its `last` batch instead.
+    pub(crate) fn give_up_unreached_basis(
+        &self,
+        epoch: LeaderEpoch,
+        last: Option<&Batch>,
+    ) -> Result<(), StorageError> {
         // With a later epoch in the log, nothing is written in this one.
         if self.basis.lock().end <= self.log_end_offset() || self.latest_epoch() != Some(epoch) {
             return Ok(());
         }
-        let trimming = self.trimming.lock();
         let log_end = self.log_end_offset();
-        // Followers of an empty log keep nothing. A mixed one will get a follower's values. A mirror's offsets are its source's.
-        let is_mirror = self.writer.lock().producers.mirrored() == Some(Mirrored::All);
-        if self.is_empty() || self.removed_tombstones().is_mixed || is_mirror {
+        if let Some(only) = last.filter(|batch| batch.header.base_offset < log_end) {
+            return self.restore_only_batch(only, epoch);
+        }
+        let trimming = self.trimming.lock();
+        // Followers of an empty log keep nothing. A mixed one will get a follower's values.
+        let is_mirror = self.mirrored() == Some(Mirrored::All);
+        if last.is_none() && (self.is_empty() || self.removed_tombstones().is_mixed || is_mirror) {
             return self.set_basis(&trimming, self.basis_at(log_end));
         }
         ottla_types::reached!("log: half a copy of a compacted log leads");
+        let end = last.map_or(log_end.plus(1), |batch| batch.header.next_offset());
         tracing::warn!(
             log = %self.topic_partition,
-            "this replica leads with a part of a compacted log, up to offset {log_end}. Keys whose last values came later \
+            "this replica leads with a part of a compacted log, up to offset {end}. Keys whose last values came later \
              may be missing altogether"
         );
-        let (end, id) = (log_end.plus(1), self.shared.random.bits().cast_signed());
+        let id = self.shared.random.bits().cast_signed();
         let removed = RemovedTombstones { end, id, lost_end: end, ..self.removed_tombstones() };
         let basis = CompactionBasis { end, epoch };
         // This comes first: after a crash the log still ends before its basis.
         self.store_removed(&trimming, removed, basis)?;
         *self.removed.lock() = removed;
         *self.basis.lock() = basis;
-        // A write that a full disk refuses frees the reserve.
-        self.fill_up_to(end, epoch).or_else(|_| self.fill_up_to(end, epoch)).map_err(|error| {
-            match error {
-                AppendError::Storage(error) => error,
-                other => StorageError::Poisoned(other.to_string()),
-            }
-        })
+        self.fill_up_to(end, last, epoch)?;
+        drop(trimming);
+        // It was durable before.
+        last.map_or(Ok(()), |_| self.flush_blocking().map(drop))
     }
 
     pub(crate) fn raise_basis(
@@ -154,4 +196,8 @@ impl Log {
         *self.basis.lock() = basis;
         Ok(())
     }
+}
+
+fn failed(error: impl Display) -> StorageError {
+    StorageError::Poisoned(error.to_string())
 }

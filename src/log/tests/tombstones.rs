@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::compacting::{LIMITS, append, compacted_log, content, pass, write};
 use super::world::*;
 use crate::compact::removed::REMOVED_FILE;
+use crate::known::producers::Mirrored;
 use crate::{AppendOrigin, CompactionBasis, Log, LogDirectory, Mending, RemovedTombstones};
 use ottla_record::EndTransactionMarker;
 use ottla_storage::Disk;
@@ -123,6 +124,33 @@ fn rule_cuts_half_a_copy_that_leads_gets_an_empty_batch_even_on_a_full_disk() {
         let ends = [log.log_end_offset(), log.compaction_basis().end, log.removed_tombstones().end];
         assert_eq!(ends, [Offset(end); 3], "records: {has_records}, mixed: {is_mixed}");
         assert_eq!(removed_after_a_crash(&world), log.removed_tombstones());
+    }
+}
+
+#[test]
+fn rule_cuts_half_a_mirror_that_leads_writes_its_last_batch_again() {
+    for (start, end, offsets) in [
+        (0, 9, &[0, 1, 2, 3, 4, 6, 7, 8][..]),
+        (6, 9, &[6, 7, 8]),
+        (7, 9, &[7, 8]),
+        (0, 6, &[0, 1, 2, 3, 4]),
+    ] {
+        let (world, epoch) = (World::new(), EPOCH.next());
+        let (directory, log) = compacted_log(&world);
+        log.set_mirrored_blocking(Mirrored::All).unwrap();
+        log.inherit_basis(CompactionBasis { end: THEIRS.end, epoch: EPOCH }).unwrap();
+        follow(&directory, &log);
+        log.append_as_follower(batch_at(Offset(6), EPOCH, 3), EPOCH).unwrap();
+        log.set_high_watermark(Offset(9));
+        log.advance_log_start_blocking(Offset(start)).unwrap();
+        log.truncate_to_blocking(Offset(end)).unwrap();
+        log.assign_epoch_blocking(epoch).unwrap();
+
+        let log = world.crash(1).open().log(&orders()).unwrap();
+        let read = read_all(&log, 1_000).into_iter().map(|record| record.offset.0);
+        assert_eq!(read.filter(|offset| *offset >= start).collect::<Vec<_>>(), offsets);
+        let basis = CompactionBasis { end: Offset(end), epoch };
+        assert_eq!((log.log_start_offset(), log.compaction_basis()), (Offset(start), basis));
     }
 }
 

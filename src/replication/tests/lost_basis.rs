@@ -4,9 +4,12 @@
 use std::path::Path;
 
 use super::cluster::{Cluster, eventually};
+use super::mirroring::{answer, enter, mirror};
 use super::tombstones::{
-    begin_pass, compact, offsets_on, send_away, with_a_follower_that_is_away, write,
+    begin_pass, compact, keyed, offsets_on, send_away, with_a_follower_that_is_away, write,
 };
+use crate::SourceRecords;
+use ottla_metadata::MirrorPhase;
 use ottla_storage::Disk;
 use ottla_topic_config::TopicConfig;
 use ottla_types::Offset;
@@ -137,6 +140,50 @@ async fn rule_cuts_half_a_copy_that_has_led_gets_the_values_of_the_next_leader()
     cluster.run(3).await;
     cluster.until_leading(3).await;
     elect_node_2(&mut cluster, 3).await;
+    assert_eq!(offsets_on(&cluster, 3), [0, 1, 2]);
+}
+
+/// Node 3 leads a mirror with half a copy. Node 1 is down. Node 2 is down too, and ends where node 3 does.
+async fn with_half_a_mirror_elected() -> Cluster {
+    let mut cluster = with_half_a_copy().await;
+    enter(&cluster, 1, MirrorPhase::Mirroring).await;
+    cluster.kill(1).await;
+    cluster.fence(1);
+    cluster.change(Some(3), &[3]);
+    cluster.run(3).await;
+    cluster.until_leading(3).await;
+    assert_eq!(cluster.log_on(3).log_end_offset(), Offset(3), "that offset is the source's");
+    cluster
+}
+
+#[tokio::test]
+async fn rule_cuts_replicas_agree_with_half_a_mirror_that_is_elected_while_the_source_is_away() {
+    let mut cluster = with_half_a_mirror_elected().await;
+    cluster.run(2).await;
+    eventually("node 2 to be in sync", || cluster.isr().len() == 2).await;
+    assert_eq!([2, 3].map(|node| offsets_on(&cluster, node)), [[0, 2]; 2]);
+
+    // Later elections cost nothing, and the source's next batch may lie behind a gap.
+    for (leader, offset) in [(2, 7), (3, 8)] {
+        cluster.change(Some(leader), &[2, 3]);
+        cluster.publish();
+        cluster.until_leading(leader).await;
+        let next = answer(0, offset, keyed("other", Some(b"1")));
+        let next = SourceRecords { fetch_offset: Offset(3), ..next };
+        mirror(&cluster, leader, &next).await.unwrap();
+        cluster.until_same(&[2, 3]).await;
+    }
+    let [two, three] = [2, 3].map(|node| cluster.log_on(node));
+    assert_eq!(offsets_on(&cluster, 2), [0, 2, 7, 8]);
+    assert_eq!(two.compaction_basis(), three.compaction_basis());
+    assert_eq!((two.demanded_repairs(), three.demanded_repairs()), (0, 0));
+    assert!(was_emptied(&cluster, 2) && !was_emptied(&cluster, 3));
+}
+
+#[tokio::test]
+async fn rule_cuts_half_a_mirror_that_has_led_gets_the_values_of_the_next_leader() {
+    let mut cluster = with_half_a_mirror_elected().await;
+    elect_node_2(&mut cluster, 2).await;
     assert_eq!(offsets_on(&cluster, 3), [0, 1, 2]);
 }
 

@@ -43,7 +43,7 @@ fn set_phase(cluster: &Cluster, phase: MirrorPhase) -> u64 {
 }
 
 /// Publishes a phase, and waits until `node` has applied it.
-async fn enter(cluster: &Cluster, node: i32, phase: MirrorPhase) {
+pub(super) async fn enter(cluster: &Cluster, node: i32, phase: MirrorPhase) {
     let version = set_phase(cluster, phase);
     let applied = cluster.node(node).replicas.applied();
     eventually("the phase to be applied", || *applied.borrow() >= version).await;
@@ -54,7 +54,7 @@ fn promoted(end: i64) -> MirrorPhase {
 }
 
 /// The answer of a source that begins at `log_start`, and has one batch at `offset`.
-fn answer(log_start: i64, offset: i64, batch: Bytes) -> SourceRecords {
+pub(super) fn answer(log_start: i64, offset: i64, batch: Bytes) -> SourceRecords {
     let mut bytes = batch.to_vec();
     assign(&mut bytes, Offset(offset), LeaderEpoch(41), None).unwrap();
     SourceRecords {
@@ -65,7 +65,7 @@ fn answer(log_start: i64, offset: i64, batch: Bytes) -> SourceRecords {
     }
 }
 
-async fn mirror(
+pub(super) async fn mirror(
     cluster: &Cluster,
     node: i32,
     fetched: &SourceRecords,

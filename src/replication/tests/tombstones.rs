@@ -5,6 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use super::cluster::{Cluster, eventually, records, settings};
 use super::reading::{consumer, wanted};
 use ottla_log::{Cleaning, Log, Mending, PassLimits, RemovedTombstones};
@@ -42,9 +44,13 @@ pub(super) async fn send_away(cluster: &mut Cluster) {
 }
 
 pub(super) fn write(cluster: &Cluster, key: &str, value: Option<&[u8]>) {
+    cluster.orders_on(1).produce(keyed(key, value), 1).unwrap();
+}
+
+pub(super) fn keyed(key: &str, value: Option<&[u8]>) -> Bytes {
     let mut builder = BatchBuilder::new(Offset::ZERO);
     builder.push(SystemClock::new().wall(), Some(key.as_bytes()), value, &[]).unwrap();
-    cluster.orders_on(1).produce(builder.build().unwrap(), 1).unwrap();
+    builder.build().unwrap()
 }
 
 /// The first pass removes the deleted record, and the second its tombstone.
