@@ -58,6 +58,8 @@ pub struct Mending {
     /// The offset after the last batch of the new file.
     written: Offset,
     copies_whole: bool,
+    /// True if offsets may lack a batch: the log is compacted, or has a mirror's gaps.
+    has_gaps: bool,
     /// This log's aborted transactions with records here, by their markers. One leaves when its marker is copied.
     aborted: BTreeMap<Offset, AbortedTransaction>,
     /// The first offsets of the other replica's aborted transactions whose markers have not come yet.
@@ -101,6 +103,7 @@ impl Mending {
             true => log.aborted_transactions(ReadMode::Blocking, from, to)?,
             false => Vec::new(),
         };
+        let is_mirrored = log.mirrored().is_some_and(|mirrored| mirrored.has(from));
         Ok(Mending {
             log: Arc::clone(log),
             segment: Arc::clone(segment),
@@ -112,6 +115,7 @@ impl Mending {
             next: segment.base_offset(),
             written: segment.base_offset(),
             copies_whole,
+            has_gaps: copies_whole || is_mirrored,
             aborted: aborted.into_iter().map(|it| (it.last_offset, it)).collect(),
             aborted_there: BTreeSet::new(),
             gone: Vec::new(),
@@ -242,7 +246,7 @@ impl Mending {
         // The first batch that is needed may begin before the log's start.
         let latest = due.max(self.log_start);
         let (base, next) = (header.base_offset, header.next_offset());
-        let skips = base > latest && !self.copies_whole;
+        let skips = base > latest && !self.has_gaps;
         if base < due || skips || header.last_offset_delta < 0 || next > damaged.to {
             return unfit(format!("it ends before {next}, {latest} to {} is missing", damaged.to));
         }
@@ -273,14 +277,14 @@ impl Mending {
         Ok(())
     }
 
-    /// Notes that the other replica has no more records in the missing range, as its cleaner has
-    /// removed them.
+    /// Notes that the other replica has no more records in the missing range, as its cleaner or a mirror's
+    /// source has removed them.
     ///
     /// # Errors
     /// [`MendError::Unfit`] if nothing can have been removed.
     pub fn fill_no_more(&mut self) -> Result<(), MendError> {
         match self.damaged.front() {
-            Some(damaged) if self.copies_whole => self.next = damaged.to,
+            Some(damaged) if self.has_gaps => self.next = damaged.to,
             Some(_) | None => {
                 return Err(MendError::Unfit(format!("there is nothing from {} on", self.next)));
             }
@@ -293,7 +297,7 @@ impl Mending {
     pub fn finish(mut self) -> Result<u64, MendError> {
         let (base, end) = (self.segment.base_offset(), self.segment.next_offset());
         self.keep_markers_below(end)?;
-        if self.copies_whole && self.written < end {
+        if self.has_gaps && self.written < end {
             self.reach_to(end.plus(-1))?;
         }
         self.file.forget_aborted(self.gone);

@@ -149,7 +149,7 @@ pub enum Mirrored {
 }
 
 impl Mirrored {
-    fn has(self, offset: Offset) -> bool {
+    pub(crate) fn has(self, offset: Offset) -> bool {
         match self {
             Mirrored::All => true,
             Mirrored::Below(end) => offset < end,

@@ -255,7 +255,7 @@ impl Repairer {
             {
                 continue;
             }
-            if !mending.copies_whole() && missing < given.removed_tombstones.end {
+            if !mending.copies_whole() && given.is_compacted(missing..to) {
                 return Err(Failure::Compacted);
             }
             if mending.copies_whole() && !given.records.is_empty() {

@@ -3,6 +3,7 @@
 //! watermark, and the leader does not count the fetch as a replica's progress. A replica that is
 //! not in sync knows of fewer committed records, but those are committed all the same.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,6 +14,7 @@ use ottla_log::{CompactionBasis, RemovedTombstones};
 use ottla_net::client::{ClientError, ClientOptions, Connection};
 use ottla_protocol::Str;
 use ottla_protocol::messages::fetch::{self, FetchRequest, FetchTopic};
+use ottla_record::batches;
 use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset, ProducerId};
 
 /// The first version in which a follower answers.
@@ -51,6 +53,22 @@ pub(super) struct CommittedBatches {
     pub(super) aborted: Vec<(ProducerId, Offset)>,
     pub(super) removed_tombstones: RemovedTombstones,
     pub(super) compaction_basis: CompactionBasis,
+}
+
+impl CommittedBatches {
+    /// True if compaction may have removed records among `offsets`, with which these batches begin. The basis alone does
+    /// not show that, as it covers the active segment too. Nor does a gap alone: a salvage or a mirror leaves some.
+    pub(super) fn is_compacted(&self, offsets: Range<Offset>) -> bool {
+        let mut next = offsets.start;
+        let lacks_records = batches(&self.records).map_while(Result::ok).any(|batch| {
+            let header = batch.header;
+            let due = std::mem::replace(&mut next, header.next_offset());
+            due < offsets.end
+                && (due < header.base_offset || header.record_count <= header.last_offset_delta)
+        });
+        offsets.start < self.removed_tombstones.end
+            || (lacks_records && offsets.start < self.compaction_basis.end)
+    }
 }
 
 /// A connection to another replica.

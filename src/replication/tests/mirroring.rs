@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::cluster::{Cluster, POLLING, batch, eventually, idempotent, orders, settings};
+use super::tombstones::{offsets_on, rot};
 use crate::{MirrorError, MirrorPosition, Sealing, SourceRecords};
 use ottla_metadata::{MirrorPhase, MirroredTopic};
 use ottla_record::{BatchBuilder, EndTransactionMarker, TransactionEnd, assign};
@@ -104,6 +105,29 @@ async fn leader_knows_since_when_it_has_appended_without_a_gap_only_in_its_epoch
         assert_eq!(leader.gapless_from(epoch), Offset(from), "after {offset}");
     }
     assert_eq!(leader.gapless_from(LeaderEpoch(epoch.0 + 1)), Offset(5));
+}
+
+#[tokio::test]
+async fn corrupt_batch_beside_a_gap_of_the_source_is_repaired() {
+    for offsets in [[5, 6], [0, 6]] {
+        let cluster = mirroring(3).await;
+        for offset in offsets {
+            let fetched =
+                SourceRecords { fetch_offset: Offset::ZERO, ..answer(0, offset, batch(1)) };
+            mirror(&cluster, 1, &fetched).await.unwrap();
+        }
+        cluster.until_same(&[1, 2, 3]).await;
+        let log = cluster.log_on(2);
+        eventually("all to be committed", || log.high_watermark() == Offset(7)).await;
+        cluster.node(2).directory.checkpoint_blocking().unwrap();
+        rot(&cluster, 2, Offset::ZERO);
+        eventually("the repair", || {
+            cluster.node(2).directory.checkpoint_blocking().unwrap();
+            log.segments_to_mend().is_empty()
+        })
+        .await;
+        assert_eq!(offsets_on(&cluster, 2), offsets);
+    }
 }
 
 #[tokio::test]

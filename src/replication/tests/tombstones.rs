@@ -67,7 +67,7 @@ pub(super) async fn begin_pass(cluster: &Cluster) -> Cleaning {
     Cleaning::begin(&cluster.log_on(1), limits, SystemClock::new().wall()).unwrap()
 }
 
-fn rot(cluster: &Cluster, node: i32, base: Offset) {
+pub(super) fn rot(cluster: &Cluster, node: i32, base: Offset) {
     let log = cluster.log_on(node);
     let path = log.path().join(format!("{:020}.log", base.0));
     let file = cluster.machine(node).disk.open(&path, OpenMode::Write).unwrap();
@@ -160,6 +160,26 @@ async fn rule_tombstones_log_that_is_no_longer_compacted_is_repaired_whole() {
         rot(&cluster, node, Offset(base));
         eventually("the repair", || log.segments_to_mend().is_empty()).await;
         assert_eq!(offsets_on(&cluster, node), expected);
+    }
+}
+
+#[tokio::test]
+async fn log_that_was_never_compacted_is_repaired_whole_if_its_source_lacks_records() {
+    // Node 1 has removed the record at 1, and no tombstone. It has the batch at 2 as it was written.
+    for (base, expected) in [(1, &[0, 2, 3][..]), (2, &[0, 1, 2, 3])] {
+        let mut cluster = with_a_follower_that_is_away().await;
+        cluster.run(2).await;
+        eventually("node 2 to be in sync", || cluster.isr().len() == 2).await;
+        compact(&cluster).await;
+        let (theirs, log) = (cluster.log_on(1), cluster.log_on(2));
+        assert_eq!(theirs.removed_tombstones().end, Offset::ZERO);
+        eventually("all to be committed", || log.high_watermark() == Offset(4)).await;
+        cluster.node(2).directory.checkpoint_blocking().unwrap();
+        log.set_config(settings(1));
+        rot(&cluster, 2, Offset(base));
+        eventually("the repair", || log.segments_to_mend().is_empty()).await;
+        assert_eq!(offsets_on(&cluster, 2), expected, "corrupt at {base}");
+        assert_eq!(log.compaction_basis() == theirs.compaction_basis(), base == 1);
     }
 }
 
