@@ -78,6 +78,8 @@ struct State {
     /// Where too few witnesses are left, or all but a few are new: those that know that this process wants
     /// to depend on them no longer. Each of them may be the controller.
     notified: BTreeSet<NodeId>,
+    /// Time since which all present witnesses are among them.
+    all_notified_at: Option<Monotonic>,
     under_way: BTreeMap<NodeId, usize>,
 }
 
@@ -212,7 +214,11 @@ impl State {
         if is_enough {
             self.notified.clear();
             self.depends |= recent.count() >= ENOUGH;
-        } else if self.witnesses.are_all_in(&self.notified) {
+        }
+        let are_notified = !is_enough && self.witnesses.are_all_in(&self.notified);
+        self.all_notified_at = are_notified.then(|| self.all_notified_at.unwrap_or(now));
+        // The notice may have come after this broker was given up. Only a later heartbeat shows that it was not.
+        if self.all_notified_at.is_some_and(|at| at < self.in_service_at) {
             self.depends = false;
         }
         let named = match self.depends && is_enough {
@@ -318,10 +324,32 @@ mod tests {
         assert!(state.depends, "the controller may not know yet");
         state.notified.extend(new);
         state.begin_beat(now, RELIANCE);
+        state.in_service_at = now.plus(BEAT);
+        state.begin_beat(now.plus(BEAT), RELIANCE);
         assert!(!state.depends);
 
         let later = now.plus(SETTLED);
         state.vouched.extend(new.map(|node| (node, later)));
         assert_eq!(state.begin_beat(later, RELIANCE), (new.to_vec(), new.to_vec()));
+    }
+
+    /// It would answer beside its successor until its session ends.
+    #[test]
+    fn broker_that_may_have_been_given_up_depends_on_its_witnesses_until_its_next_heartbeat() {
+        let at = |beats: u32| Monotonic(Duration::from_secs(100) + BEAT * beats);
+        for left in [&[NodeId(1)][..], &[]] {
+            let mut state = State { depends: true, ..State::default() };
+            state.witnesses.change(at(0), &[NodeId(1), NodeId(2)], false);
+            state.witnesses.change(at(1), left, true);
+            state.in_service_at = at(2);
+            state.notified.extend(left);
+            for beat in 2..10 {
+                assert_eq!(state.begin_beat(at(beat), RELIANCE), (left.to_vec(), Vec::new()));
+                assert!(state.depends, "witnesses {left:?}, beat {beat}");
+            }
+            state.in_service_at = at(3);
+            state.begin_beat(at(10), RELIANCE);
+            assert!(!state.depends, "witnesses {left:?}");
+        }
     }
 }
