@@ -142,6 +142,14 @@ pub enum AppendError {
 }
 
 impl AppendError {
+    /// For the log's own writes, which only the disk can refuse.
+    pub(crate) fn into_storage(self) -> StorageError {
+        match self {
+            AppendError::Storage(storage) => storage,
+            other => StorageError::Poisoned(other.to_string()),
+        }
+    }
+
     pub fn error_code(&self) -> ErrorCode {
         match self {
             AppendError::Invalid(invalid) => invalid.code,

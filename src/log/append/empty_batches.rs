@@ -31,10 +31,7 @@ impl Log {
             Err(AppendError::Storage(StorageError::DiskFull(_))) => fill(),
             filled => filled,
         };
-        filled.map_err(|error| match error {
-            AppendError::Storage(error) => error,
-            other => StorageError::Poisoned(other.to_string()),
-        })
+        filled.map_err(AppendError::into_storage)
     }
 
     /// Appends a batch without records that ends just before `to`. Followers copy it like any other.

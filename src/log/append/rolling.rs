@@ -96,11 +96,7 @@ impl Log {
 
     /// Seals the active segment, which must have records, and begins another at the log's end.
     pub(crate) fn roll_at_end(&self, writer: &mut Writer) -> Result<(), StorageError> {
-        match self.roll(writer, self.log_end_offset()) {
-            Ok(_) => Ok(()),
-            Err(AppendError::Storage(storage)) => Err(storage),
-            Err(other) => Err(StorageError::Poisoned(other.to_string())),
-        }
+        self.roll(writer, self.log_end_offset()).map(drop).map_err(AppendError::into_storage)
     }
 
     /// Seals the active segment and begins another at `base_offset`.

@@ -7,11 +7,12 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::error::{StorageError, TruncateError};
+use crate::error::{AppendError, ReadError, StorageError, TruncateError};
 use crate::known::basis::CompactionBasis;
 use crate::known::producers::Mirrored;
 use crate::known::removed::RemovedTombstones;
 use crate::partition_log::{Log, Trimming};
+use crate::trim::truncate::Gap;
 use ottla_record::{Batch, assign};
 use ottla_storage::offload;
 use ottla_types::{LeaderEpoch, Offset};
@@ -71,7 +72,7 @@ impl Log {
         let job = move || {
             ottla_types::reached!("log: a compacted log is repaired, as its basis is lost");
             log.demand_repair(offset)?;
-            log.truncate_to_blocking(offset)?;
+            log.truncate(offset, Gap::Kept)?;
             log.shared.report_damage();
             Ok(())
         };
@@ -118,23 +119,30 @@ impl Log {
             return Ok(None);
         }
         let end = self.log_end_offset();
-        // If it is corrupt, the whole log is repaired from another replica.
-        let Ok(mut read) = self.read(end.plus(-1), end, 1, true) else { return Ok(None) };
+        let mut read = match self.read(end.plus(-1), end, 1, true) {
+            Ok(read) => read,
+            Err(ReadError::Io { path, source }) => {
+                return Err(StorageError::io("read", &path)(source));
+            }
+            // If it is corrupt, the whole log is repaired from another replica.
+            Err(_) => return Ok(None),
+        };
         let last = Batch::split_from(&mut read.records).ok();
         if last.is_some() {
             // A crash may come before it is written again.
             self.shared.with_reserve(|| self.set_aside_from_blocking(end.plus(-1)))?;
         }
         self.truncate_to_blocking(end.plus(-1)).map_err(failed)?;
-        // After such a crash the log may end in a gap, which has room for an empty one.
-        last.map_or_else(|| self.filler(end), Ok).map(Some).map_err(failed)
+        // A log that 0.3.0 has truncated may end in a gap, which has room for an empty one.
+        last.map_or_else(|| self.filler(end), Ok).map(Some).map_err(AppendError::into_storage)
     }
 
     /// Writes the only batch of half a mirror again, which spans the log's start. Followers that lack its epoch keep nothing.
     fn restore_only_batch(&self, batch: &Batch, epoch: LeaderEpoch) -> Result<(), StorageError> {
         let mut bytes = batch.bytes.to_vec();
         assign(&mut bytes, batch.header.base_offset, epoch, None).map_err(failed)?;
-        self.append_around_start_blocking(bytes.into(), epoch).map_err(failed)?;
+        self.append_around_start_blocking(bytes.into(), epoch)
+            .map_err(AppendError::into_storage)?;
         self.flush_blocking()?;
         self.set_basis(&self.trimming.lock(), self.basis_at(self.log_end_offset()))
     }

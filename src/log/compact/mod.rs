@@ -42,7 +42,7 @@ pub(crate) mod removed;
 
 use std::sync::atomic::Ordering;
 
-use crate::error::{AppendError, StorageError};
+use crate::error::StorageError;
 use crate::partition_log::Log;
 use crate::segment::Segment;
 use crate::stored;
@@ -132,10 +132,6 @@ impl Log {
         if !self.must_roll_for_compaction(now) {
             return Ok(false);
         }
-        match self.roll(&mut writer, self.log_end_offset()) {
-            Ok(_) => Ok(true),
-            Err(AppendError::Storage(storage)) => Err(storage),
-            Err(other) => Err(StorageError::Poisoned(other.to_string())),
-        }
+        self.roll_at_end(&mut writer).map(|()| true)
     }
 }

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use super::verifying::overwrite;
 use super::world::*;
 use crate::segment::Segment;
 use crate::{AppendOrigin, Log, LogDirectory, ReplaceError, Replaced, ReplacementFile};
@@ -13,6 +14,9 @@ use ottla_topic_config::TopicConfig;
 use ottla_types::{LeaderEpoch, Offset};
 
 const BATCHES: i64 = 30;
+
+/// The position of that field's lowest byte in a batch.
+pub(super) const LAST_OFFSET_DELTA: u64 = 26;
 
 /// Creates a log of 30 batches of 3 records, 4 batches to a segment, all of it checkpointed.
 pub(super) fn many_segments(world: &World) -> (Arc<LogDirectory>, Arc<Log>) {
@@ -295,9 +299,16 @@ fn log_truncated_in_an_offset_gap_ends_at_its_last_batch() {
     let (end, bases): (_, Vec<i64>) =
         (log.log_end_offset(), log.sealed_segments().iter().map(|s| s.base_offset().0).collect());
     assert!(bases.iter().all(|base| *base == 0 || base % 10 == 3), "{bases:?}");
-    for target in [185, 183, bases[2] + 3] {
+    // In a gap, at either end of one, within a batch, and around the first batch of a segment.
+    for (target, batch_end) in [
+        (185, 183),
+        (183, 183),
+        (180, 173),
+        (171, 163),
+        (bases[2] + 3, bases[2]),
+        (bases[1] + 7, bases[1]),
+    ] {
         log.truncate_to_blocking(Offset(target)).unwrap();
-        let batch_end = (target - 3) / 10 * 10 + 3;
         assert_eq!(log.log_end_offset(), Offset(batch_end), "cut at {target}");
     }
     let end_after_cut = log.log_end_offset().0;
@@ -313,4 +324,16 @@ fn log_truncated_in_an_offset_gap_ends_at_its_last_batch() {
     let log = directory.log(&orders()).unwrap();
     assert_eq!((log.recovery().truncated.clone(), log.log_end_offset()), (None, end));
     assert_eq!(offsets(&read_all(&log, 700)), all);
+}
+
+#[test]
+fn truncation_does_not_take_a_corrupt_header_for_a_gap() {
+    let world = World::new();
+    let (_directory, log) = one_log(&world);
+    for base in [0, 3] {
+        log.append_as_follower(batch_at(Offset(base), EPOCH, 3), EPOCH).unwrap();
+    }
+    overwrite(&world, Offset::ZERO, LAST_OFFSET_DELTA, &[0]);
+    log.truncate_to_blocking(Offset(3)).unwrap();
+    assert_eq!(log.log_end_offset(), Offset(3));
 }

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use super::compacting::{LIMITS, append, compacted_log, content, pass, write};
+use super::replacing::LAST_OFFSET_DELTA;
+use super::verifying::overwrite;
 use super::world::*;
 use crate::compact::removed::REMOVED_FILE;
 use crate::known::producers::Mirrored;
@@ -133,6 +135,7 @@ fn rule_cuts_half_a_mirror_that_leads_writes_its_last_batch_again() {
         (0, 9, &[0, 1, 2, 3, 4, 6, 7, 8][..]),
         (6, 9, &[6, 7, 8]),
         (7, 9, &[7, 8]),
+        (0, 5, &[0, 1, 2, 3, 4]),
         (0, 6, &[0, 1, 2, 3, 4]),
     ] {
         let (world, epoch) = (World::new(), EPOCH.next());
@@ -143,7 +146,10 @@ fn rule_cuts_half_a_mirror_that_leads_writes_its_last_batch_again() {
         log.append_as_follower(batch_at(Offset(6), EPOCH, 3), EPOCH).unwrap();
         log.set_high_watermark(Offset(9));
         log.advance_log_start_blocking(Offset(start)).unwrap();
+        // While the first batch is corrupt, a truncation at 6 leaves the log's end in the gap, as one of 0.3.0 does.
+        overwrite(&world, Offset::ZERO, LAST_OFFSET_DELTA, &[if end == 6 { 0 } else { 4 }]);
         log.truncate_to_blocking(Offset(end)).unwrap();
+        overwrite(&world, Offset::ZERO, LAST_OFFSET_DELTA, &[4]);
         log.assign_epoch_blocking(epoch).unwrap();
 
         let log = world.crash(1).open().log(&orders()).unwrap();
@@ -151,6 +157,22 @@ fn rule_cuts_half_a_mirror_that_leads_writes_its_last_batch_again() {
         assert_eq!(read.filter(|offset| *offset >= start).collect::<Vec<_>>(), offsets);
         let basis = CompactionBasis { end: Offset(end), epoch };
         assert_eq!((log.log_start_offset(), log.compaction_basis()), (Offset(start), basis));
+    }
+}
+
+#[tokio::test]
+async fn rule_cuts_log_that_awaits_its_repair_reuses_no_offset_of_a_gap() {
+    for offset in [8, 10] {
+        let world = World::new();
+        let (directory, log) = compacted_log(&world);
+        follow(&directory, &log);
+        log.append_as_follower(batch_at(Offset(10), EPOCH, 3), EPOCH).unwrap();
+        log.truncate_and_repair(Offset(offset)).await.unwrap();
+
+        let log = world.crash(1).open().log(&orders()).unwrap();
+        log.assign_epoch_blocking(EPOCH.next()).unwrap();
+        let appended = log.append_as_leader(batch(1), EPOCH.next(), AppendOrigin::Client);
+        assert_eq!(appended.unwrap().base_offset, Offset(offset));
     }
 }
 

@@ -19,7 +19,7 @@ fn path(base: Offset) -> PathBuf {
     PathBuf::from("/data/orders-0").join(file_name(base))
 }
 
-fn overwrite(world: &World, base: Offset, position: u64, bytes: &[u8]) {
+pub(super) fn overwrite(world: &World, base: Offset, position: u64, bytes: &[u8]) {
     let file = world.disk.open(&path(base), OpenMode::Write).unwrap();
     file.write_at(&[IoSlice::new(bytes)], position).unwrap();
 }

@@ -8,7 +8,7 @@ use crate::error::{ReadError, StorageError, TruncateError};
 use crate::known::incidents::IncidentKind;
 use crate::known::transactions::AbortedTransaction;
 use crate::partition_log::{Log, Writer};
-use crate::segment::scan::Headers;
+use crate::segment::scan::{Headers, Located};
 use crate::segment::{ReadMode, Segment};
 use crate::stored;
 use ottla_storage::{CatalogBatch, offload};
@@ -20,6 +20,15 @@ struct Cut {
     kept: usize,
     last_size_bytes: u64,
     log_end: Offset,
+}
+
+/// Where a log ends if a gap lies before the first batch that a cut removes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Gap {
+    /// At its last batch. Recovery from the files alone finds the same end, and the next segment begins there.
+    Dropped,
+    /// Behind the gap. Its offsets stay taken, as a repair may bring their records back.
+    Kept,
 }
 
 impl Log {
@@ -35,6 +44,10 @@ impl Log {
 
     /// As [`Log::truncate_to`], on the caller's thread.
     pub fn truncate_to_blocking(&self, offset: Offset) -> Result<(), TruncateError> {
+        self.truncate(offset, Gap::Dropped)
+    }
+
+    pub(crate) fn truncate(&self, offset: Offset, gap: Gap) -> Result<(), TruncateError> {
         let trimming = self.trimming.lock();
         self.unshare_segment_of(offset)?;
         let mut writer = self.writer.lock();
@@ -61,7 +74,7 @@ impl Log {
             beginning.producers = Some(self.producers_at_remote(&writer.producers, offset));
             return self.start_anew(&trimming, &mut writer, beginning);
         }
-        let cut = self.find_cut(offset)?;
+        let cut = self.find_cut(offset, gap)?;
         self.page_in_aborted(&trimming)?;
         tracing::info!(log = %self.topic_partition, from = %log_end, to = %cut.log_end, "truncating");
         self.cut(&mut writer, &cut).inspect_err(|error| self.poison_because(&error.to_string()))
@@ -78,38 +91,23 @@ impl Log {
         unshared.map_err(|error| self.poison_unless_full(error))
     }
 
-    fn find_cut(&self, offset: Offset) -> Result<Cut, ReadError> {
+    fn find_cut(&self, offset: Offset, gap: Gap) -> Result<Cut, ReadError> {
         let segments = self.segments.load();
         let kept = segments.partition_point(|segment| segment.base_offset() <= offset).max(1);
         let last = &segments[kept - 1];
         let (last_size_bytes, log_end) =
             match last.headers_from(offset, ReadMode::Blocking).next().transpose()? {
-                Some(located) if located.header.base_offset > offset => {
-                    (located.position, self.end_before_gap(last, offset)?)
-                }
                 Some(located) => {
-                    let batch_start = located.header.base_offset.max(self.local_log_start_offset());
-                    (located.position, offset.min(batch_start))
+                    let end = match (gap == Gap::Dropped).then(|| end_before(last, &located)) {
+                        // The repair of a corrupt batch needs the offsets up to here too.
+                        None | Some(Err(ReadError::Corrupt { .. })) => located.header.base_offset,
+                        Some(end) => end?,
+                    };
+                    (located.position, offset.min(end.max(self.local_log_start_offset())))
                 }
                 None => (last.size_bytes(), offset),
             };
         Ok(Cut { kept, last_size_bytes, log_end })
-    }
-
-    /// Returns the end of the records before `offset`, which lies in a gap that compaction has
-    /// left. A log ends where its last batch ends: then recovery from the files alone finds the
-    /// same end, and the next segment begins there.
-    fn end_before_gap(&self, segment: &Segment, offset: Offset) -> Result<Offset, ReadError> {
-        let from = segment.with_index(|index| index.position_for_offset(offset));
-        let mut end = segment.base_offset();
-        for located in Headers::new(segment, segment.checked_position(from), segment.size_bytes()) {
-            let header = located?.header;
-            if header.base_offset > offset {
-                break;
-            }
-            end = header.next_offset();
-        }
-        Ok(end.max(self.local_log_start_offset()))
     }
 
     fn cut(&self, writer: &mut Writer, cut: &Cut) -> Result<(), TruncateError> {
@@ -219,4 +217,19 @@ impl Log {
             Err(error) => Err(self.poison_always(StorageError::Catalog(error))),
         }
     }
+}
+
+/// Returns the end of the batch before `next`. Compaction may have left a gap between them.
+fn end_before(segment: &Segment, next: &Located) -> Result<Offset, ReadError> {
+    let entry = segment.with_index(|index| index.entry_below(next.position));
+    let from = segment.checked_position(entry.map_or(0, |entry| entry.position));
+    let Some(before) = Headers::new(segment, from, next.position).last().transpose()? else {
+        return Ok(segment.base_offset());
+    };
+    let end = before.header.next_offset();
+    if end != next.header.base_offset {
+        // A corrupt header may state its end wrongly.
+        segment.batch_at(before.position, &before.header)?;
+    }
+    Ok(end)
 }
