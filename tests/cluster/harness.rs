@@ -20,6 +20,7 @@ use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
 use rdkafka::client::DefaultClientContext;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::metadata::Metadata;
+use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 
 /// The longest time for anything that normally takes well under a second.
 pub const PATIENCE: Duration = Duration::from_secs(60);
@@ -96,6 +97,17 @@ impl ChildProcess {
     pub fn signal(&self, signal: &str) {
         let sent = Command::new("kill").args([signal, &self.0.id().to_string()]).status();
         assert!(sent.expect("kill").success(), "kill {signal}");
+    }
+
+    /// Sends SIGSTOP, and waits until all threads have stopped. They go on until the one that gets the signal is scheduled.
+    pub fn pause(&self) {
+        self.signal("-STOP");
+        let stopped = WaitIdOptions::STOPPED | WaitIdOptions::EXITED;
+        // An exit status is left for `Child`.
+        let options = stopped | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        eventually("the process to stop", || {
+            waitid(WaitId::Pid(Pid::from_child(&self.0)), options).expect("waitid")
+        });
     }
 
     pub fn await_exit(&mut self, what: &str) -> ExitStatus {
@@ -404,17 +416,17 @@ impl Cluster {
     /// Stops the process in its tracks: silence, but no closed connection.
     #[allow(dead_code)] // not for benches
     pub fn pause(&self, id: i32) {
-        self.signal(id, "-STOP");
+        self.process(id).pause();
     }
 
     /// Lets a paused process go on, as if no time had passed.
     #[allow(dead_code)] // not for benches
     pub fn resume(&self, id: i32) {
-        self.signal(id, "-CONT");
+        self.process(id).signal("-CONT");
     }
 
-    fn signal(&self, id: i32, signal: &str) {
-        self.node(id).process.as_ref().expect("a running node").signal(signal);
+    fn process(&self, id: i32) -> &ChildProcess {
+        self.node(id).process.as_ref().expect("a running node")
     }
 
     /// Sends SIGTERM, and waits for a clean exit.

@@ -260,7 +260,7 @@ impl Member {
 
     /// Silences it, without closing its connections.
     pub fn pause(&mut self) {
-        self.process.signal("-STOP");
+        self.process.pause();
         self.is_paused = true;
     }
 

@@ -153,6 +153,7 @@ def neither_starts_beside_the_other(folder: Path) -> None:
     second.config.write_text(second.config.read_text().replace(str(second.folder), str(node.folder)))
     # Frozen, Kafka holds its lock and changes no file.
     node.process.send_signal(signal.SIGSTOP)
+    until("all its threads to stop", lambda: os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WNOHANG))
     expect_refusal(cluster, r"Kafka.*\.lock|\.lock.*Kafka", second)
     cluster.kill()
     cluster.start_ottla()
