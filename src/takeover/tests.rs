@@ -446,3 +446,14 @@ fn discard_that_is_interrupted_keeps_all_of_ottlas_side_or_none() {
     work(&before).unwrap();
     assert!(all(&before) == all(&kafkas()));
 }
+
+#[test]
+fn no_file_of_kafka_is_deleted_before_its_directory_is_synced() {
+    let (disk, root) = (MemoryDisk::new(), Path::new("/one"));
+    KAFKA.iter().for_each(|(path, content)| put(&disk, root.join(path), content));
+    disk.fail(Operation::Sync, 1);
+    kafka_files::delete(&disk, root).unwrap_err();
+    assert!(files(&disk, root).keys().eq(KAFKA.keys()));
+    kafka_files::delete(&disk, root).unwrap();
+    assert!(!files(&disk, root).keys().any(|path| path.ends_with(SEGMENT)));
+}
