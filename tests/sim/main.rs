@@ -12,7 +12,7 @@
 //! - [`tiering`]: topics whose old records lie in an object store that fails too
 //! - [`quorum_outage`]: brokers that go on without a controller
 //! - [`invariants`]: conditions that must hold at every moment
-//! - [`outage`]: the others serve while one node keeps its faults; [`leaks`]: deleted topics leave nothing behind
+//! - [`outage`]: the others serve while a minority keeps its faults; [`leaks`]: deleted topics leave nothing behind
 //! - [`options`]: what a run is about; [`swarm`]: runs that mix all of it
 //! - [`run`]: one seed from beginning to end; [`ending`]: the recovery, and the final contents of
 //!   the logs

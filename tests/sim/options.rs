@@ -58,7 +58,7 @@ pub struct Options {
     /// The earlier release that half of the processes run until the faults are over.
     pub old_build: Option<Build>,
     pub weights: Weights,
-    /// True if the faults of one node go on for long, while the others have to serve.
+    /// True if the faults of a minority go on for long, while the others have to serve.
     pub has_outage: bool,
     /// True if all topics are deleted in the end, and nothing of them may be left.
     pub looks_for_leaks: bool,

@@ -1,4 +1,4 @@
-//! The verdict on liveness: one node keeps its faults for good, and the others have to serve.
+//! The verdict on liveness: a minority of the nodes keeps its faults for good, and the others have to serve.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ const PATIENCE: Duration = Duration::from_secs(50);
 const AGAIN: Duration = Duration::from_millis(50);
 
 pub struct Outage {
-    node: NodeId,
+    faulty: Vec<i32>,
     around: Surroundings,
     since: Duration,
     progress: Arc<Mutex<Progress>>,
@@ -42,14 +42,14 @@ struct Progress {
 
 impl Outage {
     /// Starts a client that creates a topic, and writes to it and to the clients' topic.
-    pub fn start(node: i32, sim: &mut Sim<'_>, around: &Surroundings) -> Outage {
+    pub fn start(faulty: Vec<i32>, sim: &mut Sim<'_>, around: &Surroundings) -> Outage {
         let progress = Arc::<Mutex<Progress>>::default();
         let there = Surroundings { machine: MACHINE.to_owned(), ..around.clone() };
-        sim.client(MACHINE, probe(there, node, Arc::clone(&progress)));
-        Outage { node: NodeId(node), around: around.clone(), since: around.trace.now(), progress }
+        sim.client(MACHINE, probe(there, faulty.clone(), Arc::clone(&progress)));
+        Outage { faulty, around: around.clone(), since: around.trace.now(), progress }
     }
 
-    /// True once all partitions serve that can do without the node.
+    /// True once all partitions serve that can do without the faulty nodes.
     ///
     /// # Errors
     /// That takes too long.
@@ -57,7 +57,7 @@ impl Outage {
         match self.check(machines) {
             Ok(()) => Ok(true),
             Err(_) if self.around.trace.now() < self.since + PATIENCE => Ok(false),
-            Err(what) => Err(format!("{PATIENCE:?} into an outage of n{}: {what}", self.node)),
+            Err(what) => Err(format!("{PATIENCE:?} into an outage of {:?}: {what}", self.faulty)),
         }
     }
 
@@ -96,10 +96,11 @@ impl Outage {
         Ok(())
     }
 
-    /// True if the partition has too few other replicas, or if only the node may have all its records.
+    /// True if the partition has too few other replicas, or if only faulty nodes may have all its records.
     fn is_needed(&self, image: &Image, partition: &Partition, min_isr: usize) -> bool {
-        let is_other = |node: &&NodeId| **node != self.node && image.broker(**node).is_some();
-        partition.is_replica(self.node)
+        let is_faulty = |node: &NodeId| self.faulty.contains(&node.0);
+        let is_other = |node: &&NodeId| !is_faulty(node) && image.broker(**node).is_some();
+        partition.replicas.iter().any(is_faulty)
             && (partition.replicas.iter().filter(is_other).count() < min_isr
                 || !partition.isr.iter().chain(&partition.elr).any(|node| is_other(&node)))
     }
@@ -116,10 +117,14 @@ fn min_isr(machines: &[Arc<Machine>], name: &TopicPartition, partition: &Partiti
     known.max().unwrap_or(1).min(partition.factor())
 }
 
-async fn probe(around: Surroundings, node: i32, progress: Arc<Mutex<Progress>>) -> turmoil::Result {
+async fn probe(
+    around: Surroundings,
+    faulty: Vec<i32>,
+    progress: Arc<Mutex<Progress>>,
+) -> turmoil::Result {
     let (random, mut client) = (around.random(NAME), around.client(NAME));
     let mut author = Author::new(&around, NAME, 500, &random);
-    let broker_ids = (1..=around.nodes).filter(|other| *other != node).take(3).collect();
+    let broker_ids = (1..=around.nodes).filter(|node| !faulty.contains(node)).take(3).collect();
     let topic = CreatableTopic {
         name: PROBE.into(),
         num_partitions: -1,

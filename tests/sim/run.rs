@@ -321,8 +321,9 @@ impl Run<'_> {
 
     fn serve_through_an_outage(&mut self) -> Result<(), String> {
         self.tiers.iter_mut().for_each(Tiers::calm_down);
-        let node = self.faults.end_but_for_one_node(&mut self.sim, &self.machines, &self.around);
-        let outage = Outage::start(node, &mut self.sim, &self.around);
+        let faulty =
+            self.faults.end_but_for_a_minority(&mut self.sim, &self.machines, &self.around);
+        let outage = Outage::start(faulty, &mut self.sim, &self.around);
         while !outage.is_mastered(&self.machines)? {
             self.faults.bury(&mut self.sim, &self.machines, &self.around);
             self.pass(SUPERVISION)?;

@@ -348,13 +348,14 @@ impl Faults {
         around.links.mend_all();
     }
 
-    /// Ends all faults but those of one node, which is killed if it has none. Returns that node.
-    pub fn end_but_for_one_node(
+    /// Ends all faults but those of one node, which is killed if it has none. So are others, until only a majority is
+    /// healthy. Returns that minority.
+    pub fn end_but_for_a_minority(
         &mut self,
         sim: &mut Sim<'_>,
         machines: &[Arc<Machine>],
         around: &Surroundings,
-    ) -> i32 {
+    ) -> Vec<i32> {
         // The quorum cannot do without another voter while one has lost its disks.
         let id = self.replaced.unwrap_or(self.struck);
         let machine = machines.iter().find(|machine| machine.id == id).unwrap();
@@ -366,8 +367,16 @@ impl Faults {
         if self.lasting.is_empty() {
             self.begin(Kind::Killed(id), LONGEST, sim, machines, around);
         }
+        let mut minority = vec![id];
+        while minority.len() < (machines.len() - 1) / 2 {
+            let other = self.strike(machines).id;
+            if !minority.contains(&other) {
+                minority.push(other);
+                self.begin(Kind::Killed(other), LONGEST, sim, machines, around);
+            }
+        }
         around.trace.note("fault", format_args!("for good: {:?}", self.lasting.values()));
-        id
+        minority
     }
 
     /// Picks the machine that the next fault hits: often the same as the last one, as troubles come
