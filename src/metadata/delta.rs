@@ -36,7 +36,7 @@ pub struct BrokerDelta {
     pub removed: Vec<RemovedReplica>,
     /// Topics with a replica on the broker whose own configuration changed.
     pub topic_configs_changed: Vec<TopicName>,
-    /// Topics with a replica on the broker that have become mirrored, or changed their phase.
+    /// Topics with a replica on the broker that have become mirrored, or changed their phase or halts.
     pub mirrors_changed: Vec<TopicName>,
     /// The dynamic configuration of this broker or of all brokers changed.
     pub broker_configs_changed: bool,

@@ -330,11 +330,12 @@ fn golden_of_mirrors() -> Vec<(MetadataRecord, &'static str)> {
         groups: patterns("g", "x"),
         replication_factor: None,
     };
-    let topic = |source_topic_id| MirrorRecord::Topic {
+    let topic = |source_topic_id, diverged: &[i32]| MirrorRecord::Topic {
         topic_id,
         source_cluster_id: "c".into(),
         source_topic: "t".into(),
         source_topic_id,
+        diverged: diverged.iter().copied().map(PartitionId).collect(),
     };
     let topics = vec![topic_id];
     let records = [
@@ -344,11 +345,15 @@ fn golden_of_mirrors() -> Vec<(MetadataRecord, &'static str)> {
         ),
         (MirrorRecord::SourceRemoved { cluster_id: "c".into() }, "011200026300"),
         (
-            topic(None),
+            topic(None, &[3]),
+            "0113000000000000000000000000000000001102630274000000000000000000000000000000000100050200000003",
+        ),
+        (
+            topic(None, &[]),
             "01130000000000000000000000000000000011026302740000000000000000000000000000000000",
         ),
         (
-            topic(Some(TopicId(Uuid::from_u128(0x12)))),
+            topic(Some(TopicId(Uuid::from_u128(0x12))), &[]),
             "01130000000000000000000000000000000011026302740000000000000000000000000000001200",
         ),
         (

@@ -64,6 +64,8 @@ pub struct MirroredTopic {
     /// None if the source is too old to tell.
     pub source_topic_id: Option<TopicId>,
     pub phase: MirrorPhase,
+    /// The partitions that are halted because the source has other records. Empty once it is promoted.
+    pub diverged: BTreeSet<PartitionId>,
 }
 
 /// How far a topic is on its way.
@@ -100,12 +102,13 @@ pub enum MirrorRecord {
     /// A mirror was stopped.
     SourceRemoved { cluster_id: String },
     /// A topic is mirrored. This follows the topic's creation in the same entry, so that no producer
-    /// ever finds it writable.
+    /// ever finds it writable. While it is `Mirroring`, each change of `diverged` repeats the record.
     Topic {
         topic_id: TopicId,
         source_cluster_id: String,
         source_topic: TopicName,
         source_topic_id: Option<TopicId>,
+        diverged: BTreeSet<PartitionId>,
     },
     /// A promotion has begun, or is forced now.
     Sealed {
@@ -176,12 +179,19 @@ impl Mirrors {
                 self.sources.remove(cluster_id);
                 self.former.remove(cluster_id);
             }
-            MirrorRecord::Topic { topic_id, source_cluster_id, source_topic, source_topic_id } => {
+            MirrorRecord::Topic {
+                topic_id,
+                source_cluster_id,
+                source_topic,
+                source_topic_id,
+                diverged,
+            } => {
                 let topic = MirroredTopic {
                     source_cluster_id: source_cluster_id.clone(),
                     source_topic: source_topic.clone(),
                     source_topic_id: *source_topic_id,
                     phase: MirrorPhase::Mirroring,
+                    diverged: diverged.clone(),
                 };
                 self.last.remove(topic_id);
                 self.topics.insert(*topic_id, Arc::new(topic));
@@ -217,7 +227,8 @@ impl Mirrors {
     }
 
     fn promote(&mut self, id: TopicId, ends: &[Offset]) -> Result<(), TopicId> {
-        let topic = self.topics.get(&id).ok_or(id)?;
+        let topic = Arc::make_mut(self.topics.get_mut(&id).ok_or(id)?);
+        topic.diverged.clear();
         if let Some(mirror) = self.sources.get_mut(&topic.source_cluster_id) {
             let patterns = &mut Arc::make_mut(mirror).topics;
             patterns.excluded.insert(topic.source_topic.to_string());
@@ -232,12 +243,6 @@ impl Mirrors {
     /// The records that make this state. The sources come last, as promotions would change them.
     pub(super) fn to_records(&self) -> impl Iterator<Item = MirrorRecord> + '_ {
         let topics = self.topics.iter().flat_map(|(&topic_id, topic)| {
-            let mirrored = MirrorRecord::Topic {
-                topic_id,
-                source_cluster_id: topic.source_cluster_id.clone(),
-                source_topic: topic.source_topic.clone(),
-                source_topic_id: topic.source_topic_id,
-            };
             let phase = match topic.phase.clone() {
                 MirrorPhase::Mirroring => None,
                 MirrorPhase::Sealing { seal, is_forced } => {
@@ -248,7 +253,7 @@ impl Mirrors {
                     Some(MirrorRecord::Promoted { topics: vec![(topic_id, ends)] })
                 }
             };
-            [mirrored].into_iter().chain(phase)
+            [topic.to_record(topic_id)].into_iter().chain(phase)
         });
         // Former patterns have no field. They are those that a source's next record takes away.
         let sources = self.sources.values().flat_map(|mirror| {
@@ -267,6 +272,17 @@ impl MirroredTopic {
     /// True if only the mirror may write to the topic.
     pub fn is_read_only(&self) -> bool {
         !matches!(self.phase, MirrorPhase::Promoted { .. })
+    }
+
+    /// The record that makes this state, in the phase `Mirroring`.
+    pub fn to_record(&self, topic_id: TopicId) -> MirrorRecord {
+        MirrorRecord::Topic {
+            topic_id,
+            source_cluster_id: self.source_cluster_id.clone(),
+            source_topic: self.source_topic.clone(),
+            source_topic_id: self.source_topic_id,
+            diverged: self.diverged.clone(),
+        }
     }
 }
 
@@ -386,6 +402,7 @@ mod tests {
                 source_cluster_id: cluster_id,
                 source_topic: "a1".into(),
                 source_topic_id: None,
+                diverged: BTreeSet::new(),
             },
             MirrorRecord::Sealed { topics: vec![id], seal: 1, is_forced: false, is_last: true },
             MirrorRecord::Promoted { topics: vec![(id, vec![Offset::ZERO])] },

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use crate::stored_messages::{RecordError, owned, text, unknown};
 use crate::{Mirror, MirrorRecord, NamePatterns, SourceConnection};
 use ottla_protocol::{EncodeError, Message, Reader, Str, Writer};
-use ottla_types::{Offset, TopicId, TopicName};
+use ottla_types::{Offset, PartitionId, TopicId, TopicName};
 
 ottla_protocol::message! {
     /// A client's setting.
@@ -50,6 +50,7 @@ ottla_protocol::message! {
         source_topic: Str [0..];
         /// Zero if the source does not tell.
         source_topic_id: Uuid [0..];
+        diverged_partitions: Vec<i32> [0.., tag 0];
     }
 
     /// Type 20: a promotion has begun.
@@ -96,15 +97,20 @@ pub(super) fn store(record: &MirrorRecord, w: &mut Writer) -> Result<(), EncodeE
         MirrorRecord::SourceRemoved { cluster_id } => {
             StoredMirrorRemoved { cluster_id: text(cluster_id) }.encode(w, 0)
         }
-        MirrorRecord::Topic { topic_id, source_cluster_id, source_topic, source_topic_id } => {
-            StoredMirroredTopic {
-                topic_id: topic_id.0,
-                source_cluster_id: text(source_cluster_id),
-                source_topic: text(source_topic),
-                source_topic_id: source_topic_id.unwrap_or(TopicId::ZERO).0,
-            }
-            .encode(w, 0)
+        MirrorRecord::Topic {
+            topic_id,
+            source_cluster_id,
+            source_topic,
+            source_topic_id,
+            diverged,
+        } => StoredMirroredTopic {
+            topic_id: topic_id.0,
+            source_cluster_id: text(source_cluster_id),
+            source_topic: text(source_topic),
+            source_topic_id: source_topic_id.unwrap_or(TopicId::ZERO).0,
+            diverged_partitions: diverged.iter().map(|it| it.0).collect(),
         }
+        .encode(w, 0),
         MirrorRecord::Sealed { topics, seal, is_forced, is_last } => StoredSealed {
             topics: uuids(topics),
             seal: i64::try_from(*seal).unwrap_or(i64::MAX),
@@ -141,6 +147,7 @@ pub(super) fn load(kind: u32, r: &mut Reader) -> Result<MirrorRecord, RecordErro
                 source_cluster_id: owned(&stored.source_cluster_id),
                 source_topic: TopicName::new(&stored.source_topic),
                 source_topic_id: (source_topic_id != TopicId::ZERO).then_some(source_topic_id),
+                diverged: stored.diverged_partitions.into_iter().map(PartitionId).collect(),
             }
         }
         20 => {

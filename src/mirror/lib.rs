@@ -17,7 +17,7 @@
 //! 2. Each leader fetches its partitions from the source as a consumer does. It appends the batches unchanged, but for
 //!    the leader epoch, which becomes ours.
 //! 3. The source's epochs are lost that way. So after each connection and each election there, the leader compares its
-//!    last batch with the source's. If they differ, it halts the partition.
+//!    last batch with the source's. If they differ, it halts the partition, and the controller stores that.
 //! 4. The *driver* follows the source's topics, settings and committed offsets. Offsets are held back until every
 //!    mirrored partition has reached the end that the source had after they were read
 //!    (`mirror/driver/held.rs::Held::waits_for`).

@@ -118,7 +118,7 @@ def unclean_election(version: str, folder: Path) -> None:
         expect_words(move.here.logs(), "(ERROR|WARN).*shorter-0", "(ERROR|WARN).*other-0")
         eventually("the timeline", lambda: expect_words(move.here.tool("timeline"), "shorter-0", "other-0"))
 
-        # A halt is not stored. After a start it must be found again, also now that the source is long enough.
+        # The halt outlasts a restart, also now that the source is long enough.
         kafka.write("shorter-0", 8, b"other")
         move.here.crash()
         move.wait_until_halted(dict.fromkeys(ours, "unclean"))

@@ -155,6 +155,7 @@ impl BrokerParts<'_> {
         };
         let fetcher = MirrorFetcher::new(Arc::clone(replicas), seams, Arc::clone(self.notices));
         tasks.spawn(Arc::clone(&fetcher).run());
+        tasks.spawn(Arc::clone(&fetcher).store_halts(Arc::clone(self.controller)));
         fetcher
     }
 

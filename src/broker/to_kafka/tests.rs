@@ -203,6 +203,7 @@ fn mirrored_topics_go_to_kafka_only_once_promoted_and_without_their_mirror() {
         source_cluster_id: "old".into(),
         source_topic: "orders".into(),
         source_topic_id: None,
+        diverged: [].into(),
     });
     let refusal = agree(&reports, &Options::default()).err().unwrap().to_string();
     assert!(refusal.contains("mirrored topics: orders. Start Ottla again"), "{refusal}");

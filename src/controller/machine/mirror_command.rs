@@ -36,6 +36,8 @@ pub enum AlterMirrors {
     Promote { seal: u64, ends: Vec<SealedEnd> },
     /// Forgets a source and its secrets, once all its topics are promoted or deleted.
     Stop { source_cluster_id: String },
+    /// Stores that partitions have diverged from their source, or agree with it again.
+    ReportDivergence { reports: Vec<DivergenceReport> },
 }
 
 /// A topic of the source, to be created here under the same name.
@@ -66,4 +68,14 @@ pub struct SealedEnd {
     /// The report counts only while this is the partition's epoch: another leader may have another end.
     pub leader_epoch: LeaderEpoch,
     pub end: Offset,
+}
+
+/// A leader's report of whether a partition has diverged from its source.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DivergenceReport {
+    pub topic_id: TopicId,
+    pub partition: PartitionId,
+    /// The report counts only while this is the partition's epoch.
+    pub leader_epoch: LeaderEpoch,
+    pub has_diverged: bool,
 }

@@ -86,7 +86,9 @@ pub use create_topics::MAX_PARTITIONS_PER_REQUEST;
 pub use decision::{Decision, MAX_PARTITION_CHANGES};
 pub use directories::is_dispensable;
 pub use first_leaders::awaited_brokers;
-pub use mirror_command::{AlterMirrors, FollowedTopic, NewMirroredTopic, SealedEnd};
+pub use mirror_command::{
+    AlterMirrors, DivergenceReport, FollowedTopic, NewMirroredTopic, SealedEnd,
+};
 pub use once::decide_once;
 pub use partial_log::PartialLog;
 pub use reply::{

@@ -51,7 +51,8 @@ pub const VERSIONS: &[Version] = &[
         brought: "nodes agree on the time for retention; an only voter compares its log with the members'; \
                   brokers ask for their last registration, and report their logs of offline partitions, \
                   and how much is left of partial ones; the controller confirms coordinators' leader epochs; \
-                  brokers open the connections for their metadata, and report how many brokers they know",
+                  brokers open the connections for their metadata, and report how many brokers they know; \
+                  leaders report the halts of mirrored partitions",
     },
 ];
 
@@ -87,6 +88,9 @@ pub const REVERSE_CONNECTIONS: u16 = 8;
 
 /// The first version in which brokers report how many brokers they know.
 pub const KNOWN_BROKERS: u16 = 8;
+
+/// The first version in which leaders report that mirrored partitions have diverged.
+pub const MIRROR_HALTS: u16 = 8;
 
 /// A node's description of its build, sent to every node that it meets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

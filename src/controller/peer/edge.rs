@@ -3,10 +3,10 @@
 
 use std::io;
 
-use crate::machine::Command;
+use crate::machine::{AlterMirrors, Command};
 use crate::peer::build::{
-    AGREED_TIME, COMPARED_LOGS, CONFIRMED_EPOCHS, FIRST, KNOWN_BROKERS, MIRRORS, OLD_COPIES,
-    PARTIAL_LOGS, TAKEOVER,
+    AGREED_TIME, COMPARED_LOGS, CONFIRMED_EPOCHS, FIRST, KNOWN_BROKERS, MIRROR_HALTS, MIRRORS,
+    OLD_COPIES, PARTIAL_LOGS, TAKEOVER,
 };
 use crate::peer::frame::{self, frame};
 use crate::peer::message::{PeerRequest, PeerResponse, Submission};
@@ -66,6 +66,7 @@ fn since_command(submission: &Submission) -> u16 {
         | Command::ReassignPartitions { .. }
         | Command::CordonDirectories { .. }
         | Command::Balance(_) => 6,
+        Command::AlterMirrors(AlterMirrors::ReportDivergence { .. }) => MIRROR_HALTS,
         Command::AlterMirrors(_) => MIRRORS,
         Command::ReportKnownBrokers(_) => KNOWN_BROKERS,
     }

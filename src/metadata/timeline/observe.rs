@@ -118,6 +118,9 @@ impl Observed {
             MetadataRecord::Balancing(balancing) => {
                 self.facts.extend(balance::facts(image, balancing));
             }
+            // A halt begins or ends. Its leader posts the reason.
+            MetadataRecord::Mirror(MirrorRecord::Topic { topic_id, .. })
+                if image.mirrors.topics.contains_key(topic_id) => {}
             MetadataRecord::Mirror(MirrorRecord::Topic { topic_id, source_cluster_id, .. }) => {
                 let names = self.mirrored.entry(source_cluster_id.clone()).or_default();
                 names.extend(image.topic_name(*topic_id).cloned());

@@ -263,6 +263,7 @@ pub(super) mod tests {
                 .collect(),
         };
         let mirrored = MirroredTopic {
+            diverged: [].into(),
             source_cluster_id: "old".to_owned(),
             source_topic: "t".into(),
             source_topic_id: Some(topic_id(7)),

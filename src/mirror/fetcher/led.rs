@@ -28,6 +28,8 @@ pub struct Surroundings {
     pub clock: Arc<dyn Clock>,
     pub offload: Arc<dyn Offload>,
     pub notices: Arc<Notices>,
+    /// Notified if the halts here may differ from those in the metadata.
+    pub halts_changed: Notify,
 }
 
 /// A partition, for one leader epoch here.
@@ -40,6 +42,16 @@ pub struct LedPartition {
 }
 
 impl LedPartition {
+    /// Halts the partition if the metadata says so. A snapshot of 0.3.0 lacks the halts, so they may show only later.
+    pub fn inherit_halt(&self, topic: &MirroredTopic) {
+        if topic.diverged.contains(&self.partition.topic_partition().partition) {
+            self.progress.lock().inherit_halt(format!(
+                "an earlier leader has found that the source has lost records that are here, as after \
+                 an unclean election; {MEND}"
+            ));
+        }
+    }
+
     fn now(&self) -> Monotonic {
         self.around.clock.monotonic()
     }
@@ -47,10 +59,11 @@ impl LedPartition {
     /// Halts the partition, and says so once.
     pub fn halt(&self, progress: &mut Progress, kind: Halt, reason: &str) {
         let reason = match kind {
-            Halt::Diverged | Halt::MadeAgain => format!("{reason}; {MEND}"),
+            Halt::Diverged | Halt::DivergedEarlier | Halt::MadeAgain => format!("{reason}; {MEND}"),
             Halt::Unfit => reason.to_owned(),
         };
         if progress.halt(self.now(), kind, &reason) {
+            self.around.halts_changed.notify_one();
             let text = format!("{} is halted: {reason}", self.partition.topic_partition());
             tracing::error!("the mirror of {text}");
             self.around.notices.post(&format!("{MIRROR_NOTICE}{text}"));
@@ -59,6 +72,7 @@ impl LedPartition {
 
     fn lift(&self, progress: &mut Progress, kind: Halt) {
         if progress.lift(kind) {
+            self.around.halts_changed.notify_one();
             self.announce("is no longer halted");
         }
     }
@@ -223,7 +237,9 @@ impl Ticket {
             Ok(Ok(same)) => {
                 if self.step == Step::Compare {
                     if same.tally.equal > 0 {
+                        progress.has_agreed = true;
                         self.led.lift(&mut progress, Halt::Diverged);
+                        self.led.lift(&mut progress, Halt::DivergedEarlier);
                     }
                     progress.batch_epoch =
                         progress.batch_epoch.max(same.source_batch.partition_leader_epoch);

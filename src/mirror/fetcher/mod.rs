@@ -3,13 +3,15 @@
 //!
 //! - `progress`: the steps of one partition, its pauses and halts (pure)
 //! - `led`: what the source's answers mean for a partition: comparing, appending, halting
+//! - `halts`: has the controller store a divergence
 //! - `lost_markers`: ends transactions whose markers the source has compacted away
 //! - `lane`: the fetches from one broker of a source
 //! - `router`: follows the leaders of a source, and keeps its lanes
 //!
-//! Nothing here is stored. The next leader finds out all over again, by comparing its last batch with the
+//! Nothing else is stored. The next leader finds out all over again, by comparing its last batch with the
 //! source's.
 
+mod halts;
 mod lane;
 mod led;
 mod lost_markers;
@@ -23,6 +25,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinSet};
 
 use crate::brokers::Sources;
@@ -107,7 +110,8 @@ impl MirrorFetcher {
         notices: Arc<Notices>,
     ) -> Arc<MirrorFetcher> {
         let (clock, offload) = (Arc::clone(&seams.clock), Arc::clone(&seams.offload));
-        let around = Arc::new(Surroundings { clock, offload, notices });
+        let around =
+            Arc::new(Surroundings { clock, offload, notices, halts_changed: Notify::new() });
         let sources = Arc::new(Sources::new(seams, replicas.node_id()));
         Arc::new(MirrorFetcher { replicas, sources, around, led: Mutex::default() })
     }
@@ -186,11 +190,17 @@ impl MirrorFetcher {
                 let partition = self.replicas.partition(&name).ok();
                 let partition = partition.filter(|it| it.topic_id() == *topic_id);
                 let entry = partition.and_then(|it| self.entry(it, mirrored, before.get(&name)));
-                found.extend(entry.map(|entry| (name, entry)));
+                // The replica may be ahead of `image`, which then lacks the halts of the leaders in between.
+                let entry = entry.filter(|it| it.led.leader_epoch <= state.leader_epoch);
+                if let Some(entry) = entry {
+                    entry.led.inherit_halt(mirrored);
+                    found.insert(name, entry);
+                }
             }
         }
         let found = Arc::new(found);
         *self.led.lock() = Arc::clone(&found);
+        self.around.halts_changed.notify_one();
         found
     }
 

@@ -50,6 +50,8 @@ pub enum Halt {
     /// The logs differ. Only equal records prove the opposite: once the source has deleted or compacted
     /// ours, there is just nothing to compare.
     Diverged,
+    /// The same, by the metadata. It has no details, so a difference that this leader finds takes its place.
+    DivergedEarlier,
     /// The source's topic has another id.
     MadeAgain,
     /// The next batch cannot be stored.
@@ -95,6 +97,8 @@ pub struct Progress {
     /// True if the last response had no room for its batch.
     pub is_starved: bool,
     pub is_compared: bool,
+    /// True once this leader has found its last records at the source.
+    pub has_agreed: bool,
     /// The newest leader epoch in the source's batches.
     pub batch_epoch: LeaderEpoch,
     /// Unknown until the source has told.
@@ -122,6 +126,7 @@ impl Default for Progress {
             served_in: 0,
             is_starved: false,
             is_compared: false,
+            has_agreed: false,
             batch_epoch: LeaderEpoch::NONE,
             source_start: Offset::UNKNOWN,
             empty_at: None,
@@ -137,6 +142,23 @@ impl Default for Progress {
 }
 
 impl Progress {
+    /// Takes an earlier leader's halt, unless this leader knows better.
+    pub fn inherit_halt(&mut self, reason: String) {
+        if self.divergence().is_none() {
+            self.restart();
+            self.halt = Some((Halt::DivergedEarlier, reason));
+        }
+    }
+
+    /// Whether the logs differ. None while nothing has shown it either way.
+    pub fn divergence(&self) -> Option<bool> {
+        (self.has_diverged() || self.has_agreed).then(|| self.has_diverged())
+    }
+
+    fn has_diverged(&self) -> bool {
+        matches!(self.halt, Some((Halt::Diverged | Halt::DivergedEarlier, _)))
+    }
+
     /// Takes nothing more from the source before the logs have been compared.
     pub fn restart(&mut self) {
         self.generation += 1;
@@ -193,7 +215,8 @@ impl Progress {
     pub fn halt(&mut self, now: Monotonic, kind: Halt, reason: &str) -> bool {
         self.restart();
         self.not_before = now.plus(HALTED_PAUSE);
-        let is_news = self.halt.as_ref().is_none_or(|(it, _)| ![kind, Halt::Diverged].contains(it));
+        let is_news = self.halt.as_ref().is_none_or(|(it, _)| *it != kind)
+            && (kind == Halt::Diverged || !self.has_diverged());
         if is_news {
             self.halt = Some((kind, reason.to_owned()));
         }
@@ -207,7 +230,7 @@ impl Progress {
 
     /// Goes on to fetch new records, unless the logs have been seen to differ.
     pub fn copy_from(&mut self, from: Offset, now: Monotonic) {
-        if matches!(self.halt, Some((Halt::Diverged, _))) {
+        if self.has_diverged() {
             self.restart();
             self.not_before = now.plus(HALTED_PAUSE);
         } else {
@@ -301,6 +324,8 @@ mod tests {
     #[test]
     fn divergence_is_said_once_and_outlasts_other_halts_and_routes() {
         let mut progress = Progress::default();
+        progress.inherit_halt("they have differed".to_owned());
+        assert!(!progress.halt(at(0), Halt::MadeAgain, "another id"));
         assert!(progress.halt(at(0), Halt::Diverged, "they differ"));
         assert!(!progress.halt(at(1), Halt::Diverged, "again"));
         assert!(!progress.halt(at(1), Halt::MadeAgain, "another id"));

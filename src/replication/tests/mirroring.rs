@@ -31,6 +31,7 @@ fn set_phase(cluster: &Cluster, phase: MirrorPhase) -> u64 {
         let mut image = cluster.controller.image.lock();
         let topic_id = image.topic("orders").unwrap().id;
         let topic = MirroredTopic {
+            diverged: [].into(),
             source_cluster_id: "old".to_owned(),
             source_topic: "orders".into(),
             source_topic_id: None,

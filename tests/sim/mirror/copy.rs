@@ -30,6 +30,11 @@ impl PartitionCopy {
         self.taken.values().next_back()
     }
 
+    /// Returns that batch if the source has lost it.
+    pub fn lost_by(&self, source: &SourcePartition) -> Option<&CommittedBatch> {
+        self.last().filter(|last| find(&source.log, last).is_none())
+    }
+
     /// Judges the next committed batch. `is_forced` is true once a promotion is.
     pub fn take(
         &mut self,
@@ -71,7 +76,7 @@ impl PartitionCopy {
             return Err(format!("is promoted at {end}, and {} is committed", self.committed));
         }
         let Some(source_end) = source_end else { return Ok(()) };
-        if let Some(last) = self.last().filter(|last| find(&source.log, last).is_none()) {
+        if let Some(last) = self.lost_by(source) {
             return Err(format!("is promoted without force, though the source has lost {last:?}"));
         }
         if end < source_end {

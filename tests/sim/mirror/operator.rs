@@ -143,8 +143,8 @@ impl Operator {
             }
             self.wait_for(format!("promote: {:?}, {:?}", report.progress, report.missing)).await;
             if !self.is_forced && self.sees_halt().await? {
-                // It has to stay halted meanwhile.
-                tokio::time::sleep(Duration::from_millis(self.random.below(1_000))).await;
+                // It has to stay halted meanwhile, also under another leader.
+                tokio::time::sleep(Duration::from_millis(self.random.below(3_000))).await;
                 self.is_forced = true;
             }
         }

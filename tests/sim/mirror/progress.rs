@@ -33,11 +33,13 @@ pub struct Progress {
     /// The divergence that is yet to come.
     pub divergence: Option<Divergence>,
     stragglers: u64,
+    deletes: bool,
 }
 
 impl Progress {
     pub fn new(plan: &MirrorPlan) -> Progress {
-        Progress { divergence: plan.divergence, stragglers: plan.stragglers, ..Progress::default() }
+        let MirrorPlan { divergence, stragglers, deletes, .. } = *plan;
+        Progress { divergence, stragglers, deletes, ..Progress::default() }
     }
 
     /// Returns the end of the mirrored records, once the partition is promoted.
@@ -58,6 +60,9 @@ impl Progress {
                 self.note_sealing(name, seal, is_forced, source);
             }
             self.take_batches(name, topic, invariants, source)?;
+            for index in &image.mirrors.topics[&topic.id].diverged {
+                self.note_halt((name, usize::try_from(index.0).unwrap()), source)?;
+            }
             if let MirrorPhase::Promoted { ends } = phase {
                 self.promote(name, ends, source)?;
             }
@@ -84,6 +89,17 @@ impl Progress {
             self.divergence = None;
             source.diverge(divergence, name, pick(random, &bases));
         }
+    }
+
+    /// Judges a stored halt. From then on the cluster has to know of the divergence by itself.
+    fn note_halt(&self, name: PartitionName, source: &mut Source) -> Result<(), String> {
+        let original = source.partition(name).filter(|_| source.has_diverged(name));
+        let original =
+            original.ok_or_else(|| format!("{name:?} is stored as diverged without cause"))?;
+        if self.deletes && self.copies.get(&name).is_some_and(|it| it.lost_by(original).is_some()) {
+            source.delete_evidence(name);
+        }
+        Ok(())
     }
 
     fn note_sealing(

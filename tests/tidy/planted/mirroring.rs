@@ -38,6 +38,15 @@ pub const BUGS: &[Bug] = &[
         ],
     },
     Bug {
+        name: "new-leader-forgets-a-halt",
+        breaks: "rule mirrors: a new leader goes on, once the source has deleted the records that differed",
+        edits: &[(
+            "src/mirror/fetcher/progress.rs",
+            "        if self.divergence().is_none() {",
+            "        if !PLANTED && self.divergence().is_none() {",
+        )],
+    },
+    Bug {
         name: "follows-a-truncated-source",
         breaks: "rule mirrors: the mirror goes on, although the source has other records at its end",
         edits: &[(

@@ -15,7 +15,7 @@ use uuid::Uuid;
 use crate::metrics::Names;
 use crate::testing::Node;
 use ottla_controller::Submitter;
-use ottla_controller::machine::{AlterMirrors, Command, NewMirroredTopic, Reply};
+use ottla_controller::machine::{AlterMirrors, Command, DivergenceReport, NewMirroredTopic, Reply};
 use ottla_metadata::{Mirror, NamePatterns, SourceConnection};
 use ottla_mirror::PartitionStatus;
 use ottla_node::testing::seams;
@@ -24,8 +24,8 @@ use ottla_record::{
     Batch, BatchBuilder, BatchHeader, CRC_FROM, EndTransactionMarker, assign, emptied,
 };
 use ottla_types::{
-    ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicId, TopicName,
-    TopicPartition,
+    ErrorCode, LeaderEpoch, Offset, PartitionId, ProducerEpoch, ProducerId, TimestampMs, TopicId,
+    TopicName, TopicPartition,
 };
 
 use ottla_types::testing::Polling;
@@ -126,6 +126,15 @@ impl World {
                 .is_some_and(|it| it.is_halted == is_halted && it.text.contains(said))
         };
         self.status(said, is_so).await
+    }
+
+    async fn stored_halts(&self, count: usize) {
+        until(&format!("{count} stored halts"), || {
+            let image = self.node.server().controller().metadata().image();
+            let stored: usize = image.mirrors.topics.values().map(|it| it.diverged.len()).sum();
+            if stored == count { Ok(()) } else { Err(stored.to_string()) }
+        })
+        .await;
     }
 
     /// The batches here, each with the offset after it.
@@ -246,6 +255,55 @@ async fn halt_outlasts_the_deletion_of_its_evidence_and_ends_with_equal_records(
         log.push(&["f"]);
     });
     assert_eq!(world.caught_up(6).await.log_start, Offset(0));
+    world.node.stop().await;
+}
+
+#[tokio::test]
+async fn rule_mirrors_halt_outlasts_a_restart_after_the_source_has_deleted_or_compacted_its_evidence()
+ {
+    for start in [9, 0] {
+        let world = World::new(NEWEST, vec![five_records()]).await;
+        world.caught_up(5).await;
+        let kept = world.batches();
+        world.change(|log| log.elect(3));
+        world.stored_halts(1).await;
+        let World { node, source } = world;
+        let seams = node.seams.clone();
+        node.stop().await;
+        let mut log = SourceLog { start, end: 9, epoch: 50, ..SourceLog::default() };
+        log.push(&["z"]);
+        source.state().logs[0] = log;
+        source.state().fetches.clear();
+
+        let world = World { node: Node::start_on(seams).await, source };
+        until("a second comparison, and no copy", || {
+            let offsets = Vec::from_iter(world.source.state().fetches.iter().map(|it| it.0));
+            let count = offsets.iter().filter(|offset| **offset == 4).count();
+            if count > 1 { Ok(()) } else { Err(format!("{:?}", offsets.last())) }
+        })
+        .await;
+        world.problem(true, "an earlier leader").await;
+        assert_eq!(world.batches(), kept);
+
+        world.change(|log| *log = SourceLog { epoch: 60, ..five_records() });
+        world.caught_up(5).await;
+        world.stored_halts(0).await;
+        world.node.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn leader_that_learns_of_a_stored_halt_late_obeys_it() {
+    let world = World::new(NEWEST, vec![SourceLog::default()]).await;
+    world.caught_up(0).await;
+    let image = world.node.server().controller().metadata().image();
+    let (topic, partition) = (image.topic(TOPIC).unwrap(), PartitionId(0));
+    let leader_epoch = topic.partitions[&partition].leader_epoch;
+    let report =
+        DivergenceReport { topic_id: topic.id, partition, leader_epoch, has_diverged: true };
+    world.submit(AlterMirrors::ReportDivergence { reports: vec![report] }).await;
+    world.problem(true, "an earlier leader").await;
+    world.stored_halts(1).await;
     world.node.stop().await;
 }
 

@@ -4,8 +4,10 @@
 //!
 //! - `sources`: mirrors are started and stopped
 //! - `topics`: mirrored topics are created, and follow their source
+//! - `halts`: their leaders report a divergence
 //! - `promotion`: they are sealed, and then promoted or resumed
 
+mod halts;
 mod promotion;
 mod sources;
 mod topics;
@@ -29,6 +31,7 @@ pub(super) fn alter(situation: &Situation<'_>, change: AlterMirrors) -> Decision
         AlterMirrors::Resume { seal, reason } => promotion::resume(image, seal, &reason),
         AlterMirrors::Promote { seal, ends } => promotion::promote(image, seal, &ends),
         AlterMirrors::Stop { source_cluster_id } => sources::stop(image, source_cluster_id),
+        AlterMirrors::ReportDivergence { reports } => Ok(halts::report(image, &reports)),
     };
     let (mut groups, reply) = match groups {
         Ok(groups) => (groups, Reply::Done),

@@ -129,6 +129,7 @@ fn marked(
             source_cluster_id: mirror.cluster_id.clone(),
             source_topic: topic.name.clone(),
             source_topic_id: topic.source_topic_id.filter(|id| *id != TopicId::ZERO),
+            diverged: [].into(),
         };
         last.extend([record, MetadataRecord::Mirror(mark)]);
     }

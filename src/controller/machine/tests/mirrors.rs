@@ -6,6 +6,7 @@ use super::*;
 use ottla_metadata::features::{METADATA_VERSION, MIRROR_VERSION, of_kafka, supported};
 use ottla_metadata::timeline::MIRROR_NOTICE;
 use ottla_metadata::{Mirror, MirrorPhase, NamePatterns, SourceConnection, broker_delta};
+use ottla_types::LeaderEpoch;
 
 const SOURCE: &str = "old";
 
@@ -431,9 +432,42 @@ fn late_start_does_not_undo_a_stop() {
     assert!(world.image.mirrors.is_empty());
 }
 
+/// A report on a partition of `a`, from its leader or from one `epochs_ago`.
+fn divergence(world: &World, index: i32, epochs_ago: i32, has_diverged: bool) -> AlterMirrors {
+    let (topic, partition) = (world.image.topic("a").unwrap(), PartitionId(index));
+    let leader_epoch = LeaderEpoch(topic.partitions[&partition].leader_epoch.0 - epochs_ago);
+    let report = DivergenceReport { topic_id: topic.id, partition, leader_epoch, has_diverged };
+    AlterMirrors::ReportDivergence { reports: vec![report] }
+}
+
+#[test]
+fn rule_mirrors_divergence_is_stored_until_the_leader_or_a_promotion_ends_it() {
+    let mut world = World::mirroring();
+    let stored = |world: &World| {
+        let loaded = Image::from_records(&world.image.to_records()).unwrap().mirrors;
+        assert_eq!(loaded, world.image.mirrors);
+        Vec::from_iter(loaded.topics[&world.id("a")].diverged.iter().map(|it| it.0))
+    };
+    world.accepts(divergence(&world, 0, 0, true));
+    world.accepts(divergence(&world, 1, 0, true));
+    world.ignores(divergence(&world, 0, 1, false));
+
+    let seal = world.seal(&["a"], false, false);
+    world.ignores(divergence(&world, 0, 0, false));
+    assert_eq!(stored(&world), [0, 1]);
+    world.accepts(AlterMirrors::Resume { seal, reason: String::new() });
+    world.accepts(divergence(&world, 0, 0, false));
+    assert_eq!(stored(&world), [1]);
+
+    world.promote(&["a"], false);
+    world.ignores(divergence(&world, 0, 0, true));
+    assert!(stored(&world).is_empty());
+}
+
 #[test]
 fn timeline_tells_a_whole_move() {
     let mut world = World::mirroring();
+    world.accepts(divergence(&world, 0, 0, true));
     let mut newer = mirror(SOURCE, &["*"]);
     newer.connection.properties.clear();
     newer.topics.excluded.insert("tmp*".to_owned());

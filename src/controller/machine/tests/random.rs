@@ -257,7 +257,7 @@ fn mirror(world: &World, dice: &Dice) -> AlterMirrors {
         MirrorPhase::Sealing { seal, .. } => Some(*seal),
         _ => None,
     });
-    match (dice.below(8), seal) {
+    match (dice.below(9), seal) {
         (0, _) => {
             let mirror = mirrors::mirror(&source_cluster_id, &["*"]);
             AlterMirrors::Start { mirror, topics: new, validate_only: false }
@@ -273,6 +273,16 @@ fn mirror(world: &World, dice: &Dice) -> AlterMirrors {
         (3, _) => AlterMirrors::Stop { source_cluster_id },
         (4, Some(seal)) => AlterMirrors::Resume { seal, reason: "it moved".to_owned() },
         (5 | 6, Some(seal)) => AlterMirrors::Promote { seal, ends: mirrors::ends(&world.image) },
+        (7, _) => {
+            let led = world.image.partitions().filter(|_| dice.below(2) == 0);
+            let reports = led.map(|(topic, partition, state)| DivergenceReport {
+                topic_id: topic.id,
+                partition,
+                leader_epoch: state.leader_epoch,
+                has_diverged: dice.below(3) > 0,
+            });
+            AlterMirrors::ReportDivergence { reports: reports.collect() }
+        }
         _ => {
             let (is_forced, is_last) = (dice.below(3) == 0, dice.below(3) == 0);
             AlterMirrors::Seal { topics: some, is_forced, is_last }
@@ -447,7 +457,8 @@ fn check_delta(old: &Image, new: &Image) {
         assert_eq!(delta.removed.len(), gone.count());
         for topic in new.topics.values() {
             let is_here = topic.partitions.values().any(|partition| partition.is_replica(node));
-            let has_changed = old.mirrors.phase(topic.id) != new.mirrors.phase(topic.id);
+            let has_changed =
+                old.mirrors.topics.get(&topic.id) != new.mirrors.topics.get(&topic.id);
             assert_eq!(delta.mirrors_changed.contains(&topic.name), is_here && has_changed);
         }
         let set = |image: &Image| {

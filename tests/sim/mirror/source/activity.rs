@@ -127,7 +127,7 @@ impl Source {
     /// Moves the log's start: to its end, to a batch as retention does, or to any offset as
     /// DeleteRecords does.
     fn delete(&mut self, name: PartitionName) {
-        // Nobody could tell that it has diverged, once the evidence is deleted.
+        // Nobody could tell that it has diverged, once the evidence is deleted. See `delete_evidence`.
         if self.has_diverged(name) {
             return;
         }

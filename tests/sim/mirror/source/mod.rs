@@ -165,6 +165,20 @@ impl Source {
         }
     }
 
+    /// Deletes all offsets that the partition had before it diverged. No comparison shows a difference then.
+    pub fn delete_evidence(&mut self, name: PartitionName) {
+        let SourcePartition { former, log, .. } = self.partition_mut(name);
+        let Some(end) = former.as_ref().map(|it| it.end).filter(|end| log.start < *end) else {
+            return;
+        };
+        while self.partition_mut(name).log.end <= end {
+            self.write(name, Author::Anonymous);
+        }
+        self.note(format_args!("{name:?} begins at {end}, behind all that differed"));
+        self.partition_mut(name).log.start = end;
+        self.changed.notify_waiters();
+    }
+
     /// Ends the connections of a broker, and keeps it down for that long.
     pub fn kill(&mut self, broker: i32, time: Duration) {
         self.note(format_args!("broker {broker} is down for {time:?}"));
