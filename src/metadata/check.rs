@@ -56,6 +56,9 @@ impl Image {
             1.. if level < MIRRORS_NEED => {
                 return Err(format!("{MIRROR_VERSION} is on at metadata level {level}"));
             }
+            1 if self.mirrors.first_diverged().is_some() => {
+                return Err(format!("there are halts at level 1 of {MIRROR_VERSION}"));
+            }
             _ => {}
         }
         if self.feature_level(REMOTE_VERSION) == 0 && self.tiered_topics().next().is_some() {

@@ -77,6 +77,10 @@ pub const MIRROR_VERSION: &str = "ottla.mirror.version";
 /// The metadata level that [`MIRROR_VERSION`] needs, for the sentences in the timeline.
 pub const MIRRORS_NEED: i16 = 33;
 
+/// The first level of [`MIRROR_VERSION`] with stored halts. The first halt sets it, which keeps out nodes of 0.3.0:
+/// they would drop it from their snapshots, and copy on as leaders.
+pub const HALTS_ARE_STORED: i16 = 2;
+
 /// Tiered storage. It is Ottla's own, and off until the first topic is tiered: so a cluster without
 /// such topics takes nodes of release 0.2.0, which would take records in the store for deleted ones.
 pub const REMOTE_VERSION: &str = "ottla.remote.version";
@@ -102,8 +106,8 @@ const METADATA_LEVELS: [(i16, &str); 4] =
 
 /// Every feature, with the levels that this build supports.
 pub fn supported() -> Vec<FeatureRange> {
-    let own = OWN.map(|name| feature(name, 0, 1));
-    [of_kafka(), on_until_stored(), own.to_vec()].concat()
+    let own = vec![feature(MIRROR_VERSION, 0, HALTS_ARE_STORED), feature(REMOTE_VERSION, 0, 1)];
+    [of_kafka(), on_until_stored(), own].concat()
 }
 
 /// The features that clients are shown, and may name: [`supported`] and [`KRAFT_VERSION`].

@@ -312,7 +312,7 @@ fn golden() -> Vec<(MetadataRecord, &'static str)> {
     ]
 }
 
-/// The records of `ottla.mirror.version` 1.
+/// The records of `ottla.mirror.version`.
 fn golden_of_mirrors() -> Vec<(MetadataRecord, &'static str)> {
     let topic_id = TopicId(Uuid::from_u128(0x11));
     let patterns = |included: &str, excluded: &str| NamePatterns {

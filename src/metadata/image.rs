@@ -216,9 +216,12 @@ impl Image {
 
     /// True if every node that the cluster takes at its present levels knows the record.
     pub fn allows(&self, record: &MetadataRecord) -> bool {
-        let is_of_mirror = matches!(record, MetadataRecord::Mirror(_));
+        let mirror_level = match record {
+            MetadataRecord::Mirror(record) => record.since_level(),
+            _ => 0,
+        };
         record.since_level() <= self.metadata_level()
-            && (!is_of_mirror || self.feature_level(MIRROR_VERSION) > 0)
+            && mirror_level <= self.feature_level(MIRROR_VERSION)
     }
 
     /// The next producer id for brokers that do not know where mirrored records end. They would take a

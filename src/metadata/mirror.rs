@@ -8,6 +8,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
+use crate::features::HALTS_ARE_STORED;
 use ottla_types::{Offset, PartitionId, TopicId, TopicName};
 
 /// All mirrors of a cluster. `Image::mirrors`.
@@ -215,6 +216,11 @@ impl Mirrors {
         Ok(())
     }
 
+    /// Returns a topic with a partition that is halted as diverged, if there is one.
+    pub fn first_diverged(&self) -> Option<&MirroredTopic> {
+        self.topics.values().map(|topic| &**topic).find(|topic| !topic.diverged.is_empty())
+    }
+
     pub(super) fn remove_topic(&mut self, id: TopicId) {
         self.topics.remove(&id);
         self.last.remove(&id);
@@ -265,6 +271,16 @@ impl Mirrors {
             earlier.into_iter().chain([Arc::clone(mirror)])
         });
         topics.chain(sources.map(MirrorRecord::Source))
+    }
+}
+
+impl MirrorRecord {
+    /// The first level of `ottla.mirror.version` at which it may be written.
+    pub fn since_level(&self) -> i16 {
+        match self {
+            MirrorRecord::Topic { diverged, .. } if !diverged.is_empty() => HALTS_ARE_STORED,
+            _ => 1,
+        }
     }
 }
 

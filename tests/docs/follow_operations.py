@@ -57,10 +57,12 @@ def upgrading(here: Machines) -> None:
     here.run(PAGE.line(downgrade), "events of the timeline", code=1)
     here.run(unsafe)
     here.run_until(PAGE.line("ottla features describe"), "FinalizedVersionLevel: 4.3")
-    here.run(PAGE.line("ottla features upgrade --feature"))
+    here.run(PAGE.line("ottla features upgrade --feature transaction"))
     here.run(PAGE.line("ottla features disable --feature share.version"), "share.version was disabled")
     here.run(PAGE.line("ottla features disable --feature streams.version"), "streams.version was disabled")
     here.run(upgrade)
+    here.run(PAGE.line("ottla features upgrade --feature ottla.mirror"), "upgraded to 2")
+    here.run(PAGE.line("ottla features downgrade --feature ottla.mirror"), "downgraded to 1")
 
 
 def transactions(here: Machines) -> None:

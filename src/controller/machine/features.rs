@@ -6,8 +6,8 @@ use crate::machine::{
     ControllerRefusal, Decision, FeatureUpdate, FeatureUpdateKind, Reply, Situation,
 };
 use ottla_metadata::features::{
-    self, KRAFT_LEVEL, KRAFT_VERSION, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED,
-    REMOTE_VERSION, SHARE_VERSION, level_name, range,
+    self, HALTS_ARE_STORED, KRAFT_LEVEL, KRAFT_VERSION, METADATA_VERSION, MIRROR_VERSION,
+    MIRRORS_NEED, REMOTE_VERSION, SHARE_VERSION, level_name, range,
 };
 use ottla_metadata::topic_name::SHARE_GROUP_STATE;
 use ottla_metadata::{FeatureRange, Image, MetadataRecord};
@@ -32,7 +32,10 @@ pub(super) fn update(
             return Draft::default().reply(Reply::Refused(refusal));
         }
         if !is_in_force(image, update) && !validate_only {
-            if update.name == MIRROR_VERSION && !image.mirrors.topics.is_empty() {
+            if update.name == MIRROR_VERSION
+                && update.level == 0
+                && !image.mirrors.topics.is_empty()
+            {
                 let (node_id, broker_epoch) = (NodeId::NONE, BrokerEpoch::NONE);
                 let next_producer_id = image.next_producer_id_without_mirrors();
                 draft.push(MetadataRecord::ProducerIds { node_id, broker_epoch, next_producer_id });
@@ -116,7 +119,7 @@ fn check(situation: &Situation<'_>, update: &FeatureUpdate, now: i16) -> Result<
     }
     let lost = match name.as_str() {
         METADATA_VERSION => situation.image.lost_at(*level),
-        MIRROR_VERSION if !situation.image.mirrors.topics.is_empty() => Some(
+        MIRROR_VERSION if *level == 0 && !situation.image.mirrors.topics.is_empty() => Some(
             "where the mirrored records of promoted topics end, which tells this cluster's producers \
              from the source's"
                 .to_owned(),
@@ -139,7 +142,8 @@ fn check(situation: &Situation<'_>, update: &FeatureUpdate, now: i16) -> Result<
 }
 
 /// Refuses what would leave mirrors without their feature, or that without its metadata level. No kind of
-/// downgrade allows it: topics would become writable in the middle of their source's records.
+/// downgrade allows it: topics would become writable in the middle of their source's records. Nor may
+/// a halt lose its level.
 fn check_mirrors(
     image: &Image,
     update: &FeatureUpdate,
@@ -152,6 +156,15 @@ fn check_mirrors(
     let FeatureUpdate { name, level, .. } = update;
     let why = if name == MIRROR_VERSION && *level == 0 && !image.mirrors.sources.is_empty() {
         "The cluster has mirrors: end them with `ottla mirror stop` first.".to_owned()
+    } else if name == MIRROR_VERSION
+        && *level < HALTS_ARE_STORED
+        && let Some(topic) = image.mirrors.first_diverged()
+    {
+        format!(
+            "The mirror of topic {} is halted, and 0.3.0 would copy on and delete the records that only this \
+             cluster has: delete or promote the halted topics first.",
+            topic.source_topic
+        )
     } else if (name == MIRROR_VERSION || name == METADATA_VERSION)
         && wanted(MIRROR_VERSION) > 0
         && wanted(METADATA_VERSION) < MIRRORS_NEED
@@ -166,6 +179,24 @@ fn check_mirrors(
 
 /// Names the first node that may not support the level, and the mend.
 pub(super) fn lacking_node(situation: &Situation<'_>, name: &str, level: i16) -> Option<String> {
+    first_lacking(situation, name, level, |_| true)
+}
+
+/// The same, for a level that must not wait for a broker that is down: its last registration speaks for it.
+pub(super) fn lacking_node_as_registered(
+    situation: &Situation<'_>,
+    name: &str,
+    level: i16,
+) -> Option<String> {
+    first_lacking(situation, name, level, |member| situation.image.broker(member).is_none())
+}
+
+fn first_lacking(
+    situation: &Situation<'_>,
+    name: &str,
+    level: i16,
+    must_answer: impl Fn(NodeId) -> bool,
+) -> Option<String> {
     for broker in situation.image.brokers.values() {
         if let Some(why) = lacks(&broker.features, name, level) {
             return Some(format!("Broker {} {why}: {MEND}", broker.node_id));
@@ -173,6 +204,9 @@ pub(super) fn lacking_node(situation: &Situation<'_>, name: &str, level: i16) ->
     }
     for (member, known) in &situation.liveness.members {
         let Some(known) = known else {
+            if !must_answer(*member) {
+                continue;
+            }
             return Some(format!(
                 "Controller {member} has not answered yet, so it is not known what it supports: start it first"
             ));

@@ -130,8 +130,9 @@ function forAll(askBroker, broker, signal, alert, show) {
 
 /** A feature's level; where it can be raised, how. */
 function feature({ name, level, possible, can_be_raised: canBeRaised }) {
+  const option = name === 'metadata.version' ? `--metadata ${possible}` : `--feature ${name}=${possible}`;
   return [h('code', null, name), ` ${level}. `, canBeRaised && [
-    `Every node knows ${possible}: `, h('code', null, `ottla features upgrade --metadata ${possible}`),
+    `Every node knows ${possible}: `, h('code', null, `ottla features upgrade ${option}`),
     ' makes the cluster use it. ']];
 }
 

@@ -35,7 +35,10 @@ impl Lack {
     /// The beginning of its sentence while a promotion waits, and if it is forced.
     fn words(self) -> (&'static str, &'static str) {
         match self {
-            Lack::Halted => ("halted partitions", "halted partitions stay as they are"),
+            Lack::Halted => (
+                "halted partitions",
+                "halted partitions stay as they are, until retention deletes their old records",
+            ),
             Lack::Gone => (
                 "topics that the source has deleted, made again or hidden can only be promoted with --now",
                 "topics that the source has deleted, made again or hidden stay as they are",

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Entry, INTERVAL, MirrorFetcher};
-use ottla_controller::machine::{AlterMirrors, Command, DivergenceReport};
+use ottla_controller::machine::{AlterMirrors, Command, DivergenceReport, Reply};
 use ottla_controller::{Controller, Submitter};
 
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -13,6 +13,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 impl MirrorFetcher {
     /// Runs beside [`Self::run`], until the node stops.
     pub async fn store_halts(self: Arc<Self>, controller: Arc<Controller>) {
+        let mut last_refusal = None;
         loop {
             let reports = self.unstored_halts();
             if reports.is_empty() {
@@ -21,10 +22,19 @@ impl MirrorFetcher {
             }
             let command = Command::AlterMirrors(AlterMirrors::ReportDivergence { reports });
             let origin = Submitter::internal(self.around.clock.monotonic().plus(TIMEOUT));
-            // A controller of 0.3.0 takes no report until its upgrade.
-            if let Err(error) = controller.submit(command, origin).await {
-                tracing::debug!(%error, "the halts of mirrored partitions are not stored yet");
+            let refusal = match controller.submit(command, origin).await {
+                Ok(Reply::Refused(refusal)) => Some(refusal.message),
+                Ok(_) => None,
+                Err(_) => {
+                    Some("No controller has taken it: none is active, or it runs 0.3.0.".to_owned())
+                }
+            };
+            if let Some(why) = refusal.as_ref().filter(|_| refusal != last_refusal) {
+                tracing::warn!(
+                    "a mirror's halt is not stored yet, and a new leader may miss it. {why}"
+                );
             }
+            last_refusal = refusal;
             tokio::time::sleep(INTERVAL).await;
         }
     }
@@ -37,7 +47,7 @@ impl MirrorFetcher {
                 topic_id: led.partition.topic_id(),
                 partition: led.partition.topic_partition().partition,
                 leader_epoch: led.leader_epoch,
-                has_diverged: led.progress.lock().divergence()?,
+                has_diverged: led.progress.lock().has_diverged(),
             };
             let stored = &image.mirrors.topics.get(&report.topic_id)?.diverged;
             (stored.contains(&report.partition) != report.has_diverged).then_some(report)

@@ -20,8 +20,8 @@ use ottla_storage::{Offload, offload};
 use ottla_types::{Clock, ErrorCode, LeaderEpoch, Monotonic, Offset, TimestampMs};
 
 /// What people can do about logs that differ.
-const MEND: &str = "to mirror the topic anew, delete it here; to keep what is here, run 'ottla \
-                    mirror promote --now --topic NAME'";
+const MEND: &str = "copy out the records that you need; then delete the topic here to mirror it anew, or \
+                    run 'ottla mirror promote --now --topic NAME', after which retention applies";
 
 /// The parts of the node that all partitions use.
 pub struct Surroundings {
@@ -42,14 +42,28 @@ pub struct LedPartition {
 }
 
 impl LedPartition {
-    /// Halts the partition if the metadata says so. A snapshot of 0.3.0 lacks the halts, so they may show only later.
-    pub fn inherit_halt(&self, topic: &MirroredTopic) {
-        if topic.diverged.contains(&self.partition.topic_partition().partition) {
-            self.progress.lock().inherit_halt(format!(
-                "an earlier leader has found that the source has lost records that are here, as after \
-                 an unclean election; {MEND}"
-            ));
-        }
+    /// It begins halted if `topic` says so.
+    pub fn new(
+        partition: Arc<Partition>,
+        leader_epoch: LeaderEpoch,
+        topic: Arc<MirroredTopic>,
+        around: Arc<Surroundings>,
+    ) -> LedPartition {
+        let progress = match topic.diverged.contains(&partition.topic_partition().partition) {
+            true => {
+                let reason = format!(
+                    "an earlier leader has found that the source has lost records that are here, as \
+                     after an unclean election; {MEND}"
+                );
+                tracing::error!(
+                    "the mirror of {} is halted: {reason}",
+                    partition.topic_partition()
+                );
+                Progress::diverged_earlier(reason)
+            }
+            false => Progress::default(),
+        };
+        LedPartition { partition, leader_epoch, topic, progress: Mutex::new(progress), around }
     }
 
     fn now(&self) -> Monotonic {
@@ -237,7 +251,6 @@ impl Ticket {
             Ok(Ok(same)) => {
                 if self.step == Step::Compare {
                     if same.tally.equal > 0 {
-                        progress.has_agreed = true;
                         self.led.lift(&mut progress, Halt::Diverged);
                         self.led.lift(&mut progress, Halt::DivergedEarlier);
                     }

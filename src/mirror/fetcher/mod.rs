@@ -192,10 +192,7 @@ impl MirrorFetcher {
                 let entry = partition.and_then(|it| self.entry(it, mirrored, before.get(&name)));
                 // The replica may be ahead of `image`, which then lacks the halts of the leaders in between.
                 let entry = entry.filter(|it| it.led.leader_epoch <= state.leader_epoch);
-                if let Some(entry) = entry {
-                    entry.led.inherit_halt(mirrored);
-                    found.insert(name, entry);
-                }
+                found.extend(entry.map(|entry| (name, entry)));
             }
         }
         let found = Arc::new(found);
@@ -217,8 +214,7 @@ impl MirrorFetcher {
             Arc::ptr_eq(&it.led.partition, &partition) && it.led.leader_epoch == leader_epoch
         }) else {
             let (topic, around) = (Arc::clone(topic), Arc::clone(&self.around));
-            let led =
-                LedPartition { partition, leader_epoch, topic, progress: Mutex::default(), around };
+            let led = LedPartition::new(partition, leader_epoch, topic, around);
             return Some(Entry { led: Arc::new(led), is_sealing });
         };
         if before.is_sealing && !is_sealing {

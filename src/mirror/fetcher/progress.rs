@@ -97,8 +97,6 @@ pub struct Progress {
     /// True if the last response had no room for its batch.
     pub is_starved: bool,
     pub is_compared: bool,
-    /// True once this leader has found its last records at the source.
-    pub has_agreed: bool,
     /// The newest leader epoch in the source's batches.
     pub batch_epoch: LeaderEpoch,
     /// Unknown until the source has told.
@@ -126,7 +124,6 @@ impl Default for Progress {
             served_in: 0,
             is_starved: false,
             is_compared: false,
-            has_agreed: false,
             batch_epoch: LeaderEpoch::NONE,
             source_start: Offset::UNKNOWN,
             empty_at: None,
@@ -142,20 +139,12 @@ impl Default for Progress {
 }
 
 impl Progress {
-    /// Takes an earlier leader's halt, unless this leader knows better.
-    pub fn inherit_halt(&mut self, reason: String) {
-        if self.divergence().is_none() {
-            self.restart();
-            self.halt = Some((Halt::DivergedEarlier, reason));
-        }
+    /// For a partition that an earlier leader has halted.
+    pub fn diverged_earlier(reason: String) -> Progress {
+        Progress { halt: Some((Halt::DivergedEarlier, reason)), ..Progress::default() }
     }
 
-    /// Whether the logs differ. None while nothing has shown it either way.
-    pub fn divergence(&self) -> Option<bool> {
-        (self.has_diverged() || self.has_agreed).then(|| self.has_diverged())
-    }
-
-    fn has_diverged(&self) -> bool {
+    pub fn has_diverged(&self) -> bool {
         matches!(self.halt, Some((Halt::Diverged | Halt::DivergedEarlier, _)))
     }
 
@@ -323,8 +312,7 @@ mod tests {
 
     #[test]
     fn divergence_is_said_once_and_outlasts_other_halts_and_routes() {
-        let mut progress = Progress::default();
-        progress.inherit_halt("they have differed".to_owned());
+        let mut progress = Progress::diverged_earlier("they have differed".to_owned());
         assert!(!progress.halt(at(0), Halt::MadeAgain, "another id"));
         assert!(progress.halt(at(0), Halt::Diverged, "they differ"));
         assert!(!progress.halt(at(1), Halt::Diverged, "again"));

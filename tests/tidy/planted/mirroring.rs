@@ -41,9 +41,9 @@ pub const BUGS: &[Bug] = &[
         name: "new-leader-forgets-a-halt",
         breaks: "rule mirrors: a new leader goes on, once the source has deleted the records that differed",
         edits: &[(
-            "src/mirror/fetcher/progress.rs",
-            "        if self.divergence().is_none() {",
-            "        if !PLANTED && self.divergence().is_none() {",
+            "src/mirror/fetcher/led.rs",
+            "                Progress::diverged_earlier(reason)",
+            "                if PLANTED { Progress::default() } else { Progress::diverged_earlier(reason) }",
         )],
     },
     Bug {

@@ -15,7 +15,7 @@ use uuid::Uuid;
 use crate::metrics::Names;
 use crate::testing::Node;
 use ottla_controller::Submitter;
-use ottla_controller::machine::{AlterMirrors, Command, DivergenceReport, NewMirroredTopic, Reply};
+use ottla_controller::machine::{AlterMirrors, Command, NewMirroredTopic, Reply};
 use ottla_metadata::{Mirror, NamePatterns, SourceConnection};
 use ottla_mirror::PartitionStatus;
 use ottla_node::testing::seams;
@@ -24,8 +24,8 @@ use ottla_record::{
     Batch, BatchBuilder, BatchHeader, CRC_FROM, EndTransactionMarker, assign, emptied,
 };
 use ottla_types::{
-    ErrorCode, LeaderEpoch, Offset, PartitionId, ProducerEpoch, ProducerId, TimestampMs, TopicId,
-    TopicName, TopicPartition,
+    ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicId, TopicName,
+    TopicPartition,
 };
 
 use ottla_types::testing::Polling;
@@ -290,21 +290,6 @@ async fn rule_mirrors_halt_outlasts_a_restart_after_the_source_has_deleted_or_co
         world.stored_halts(0).await;
         world.node.stop().await;
     }
-}
-
-#[tokio::test]
-async fn leader_that_learns_of_a_stored_halt_late_obeys_it() {
-    let world = World::new(NEWEST, vec![SourceLog::default()]).await;
-    world.caught_up(0).await;
-    let image = world.node.server().controller().metadata().image();
-    let (topic, partition) = (image.topic(TOPIC).unwrap(), PartitionId(0));
-    let leader_epoch = topic.partitions[&partition].leader_epoch;
-    let report =
-        DivergenceReport { topic_id: topic.id, partition, leader_epoch, has_diverged: true };
-    world.submit(AlterMirrors::ReportDivergence { reports: vec![report] }).await;
-    world.problem(true, "an earlier leader").await;
-    world.stored_halts(1).await;
-    world.node.stop().await;
 }
 
 #[tokio::test]

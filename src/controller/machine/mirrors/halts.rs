@@ -2,14 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use crate::machine::DivergenceReport;
 use crate::machine::decision::Groups;
-use ottla_metadata::{Image, MetadataRecord, MirrorPhase, MirroredTopic};
+use crate::machine::features::lacking_node_as_registered;
+use crate::machine::{ControllerRefusal, DivergenceReport, Situation};
+use ottla_metadata::features::{HALTS_ARE_STORED, MIRROR_VERSION};
+use ottla_metadata::{MetadataRecord, MirrorPhase, MirroredTopic};
+use ottla_types::ErrorCode;
 
 /// Skips the reports that do not count. Leaders repeat theirs until their metadata agrees.
-///
-/// A record is written even if it changes nothing here: the leader's metadata may come from a snapshot of 0.3.0.
-pub(super) fn report(image: &Image, reports: &[DivergenceReport]) -> Groups {
+pub(super) fn report(
+    situation: &Situation<'_>,
+    reports: &[DivergenceReport],
+) -> Result<Groups, ControllerRefusal> {
+    let image = situation.image;
     let mut topics = BTreeMap::new();
     for &DivergenceReport { topic_id, partition, leader_epoch, has_diverged } in reports {
         let state = image.topic_by_id(topic_id).and_then(|it| it.partitions.get(&partition));
@@ -17,6 +22,7 @@ pub(super) fn report(image: &Image, reports: &[DivergenceReport]) -> Groups {
         if let Some(stored) = image.mirrors.topics.get(&topic_id)
             && stored.phase == MirrorPhase::Mirroring
             && state.is_some_and(|it| it.leader_epoch == leader_epoch)
+            && stored.diverged.contains(&partition) != has_diverged
         {
             let topic = topics.entry(topic_id).or_insert_with(|| MirroredTopic::clone(stored));
             match has_diverged {
@@ -25,5 +31,16 @@ pub(super) fn report(image: &Image, reports: &[DivergenceReport]) -> Groups {
             };
         }
     }
-    topics.iter().map(|(id, topic)| vec![MetadataRecord::Mirror(topic.to_record(*id))]).collect()
+    let mut groups = Groups::new();
+    if !topics.is_empty() && image.feature_level(MIRROR_VERSION) < HALTS_ARE_STORED {
+        if let Some(why) = lacking_node_as_registered(situation, MIRROR_VERSION, HALTS_ARE_STORED) {
+            let message =
+                format!("Halts need {MIRROR_VERSION}={HALTS_ARE_STORED} on every node. {why}.");
+            return Err(ControllerRefusal::new(ErrorCode::UnsupportedVersion, message));
+        }
+        let name = MIRROR_VERSION.to_owned();
+        groups.push(vec![MetadataRecord::Feature { name, level: HALTS_ARE_STORED }]);
+    }
+    groups.extend(topics.iter().map(|(id, it)| vec![MetadataRecord::Mirror(it.to_record(*id))]));
+    Ok(groups)
 }

@@ -31,7 +31,7 @@ pub(super) fn alter(situation: &Situation<'_>, change: AlterMirrors) -> Decision
         AlterMirrors::Resume { seal, reason } => promotion::resume(image, seal, &reason),
         AlterMirrors::Promote { seal, ends } => promotion::promote(image, seal, &ends),
         AlterMirrors::Stop { source_cluster_id } => sources::stop(image, source_cluster_id),
-        AlterMirrors::ReportDivergence { reports } => Ok(halts::report(image, &reports)),
+        AlterMirrors::ReportDivergence { reports } => halts::report(situation, &reports),
     };
     let (mut groups, reply) = match groups {
         Ok(groups) => (groups, Reply::Done),

@@ -465,6 +465,40 @@ fn rule_mirrors_divergence_is_stored_until_the_leader_or_a_promotion_ends_it() {
 }
 
 #[test]
+fn rule_mirrors_no_node_of_0_3_0_is_in_a_cluster_with_a_stored_halt() {
+    use FeatureUpdateKind::{SafeDowngrade, UnsafeDowngrade};
+    let mut world = World::mirroring();
+    let mut old = supported();
+    old.iter_mut().find(|it| it.name == MIRROR_VERSION).unwrap().max = 1;
+    let takes_old = |world: &World| {
+        ottla_metadata::features::first_unknown(&old, &world.image.features).is_none()
+    };
+    let halt = divergence(&world, 0, 0, true);
+    world.liveness.members.insert(NodeId(7), Some(old.clone()));
+    world.refuses(halt.clone(), ErrorCode::UnsupportedVersion, "Controller 7 only supports");
+    world.liveness.members.insert(NodeId(7), None);
+    world.refuses(halt.clone(), ErrorCode::UnsupportedVersion, "Controller 7 has not answered");
+    world.liveness.members.insert(NodeId(7), Some(supported()));
+    // A broker that is down holds nothing up.
+    world.liveness.members.insert(NodeId(3), None);
+    world.ignores(divergence(&world, 0, 0, false));
+    assert!(takes_old(&world));
+
+    world.accepts(halt.clone());
+    world.ignores(halt);
+    assert!(!takes_old(&world));
+    let lower = [(MIRROR_VERSION, 1)];
+    assert!(world.set_levels(&lower, UnsafeDowngrade).contains("topic a is halted"));
+
+    world.liveness.members.remove(&NodeId(3));
+    world.promote(&["a"], false);
+    let before = (world.image.mirrors.clone(), world.image.next_producer_id);
+    assert_eq!(world.set_levels(&lower, SafeDowngrade), "done");
+    assert!(takes_old(&world));
+    assert_eq!((world.image.mirrors.clone(), world.image.next_producer_id), before);
+}
+
+#[test]
 fn timeline_tells_a_whole_move() {
     let mut world = World::mirroring();
     world.accepts(divergence(&world, 0, 0, true));
