@@ -77,8 +77,7 @@ pub const MIRROR_VERSION: &str = "ottla.mirror.version";
 /// The metadata level that [`MIRROR_VERSION`] needs, for the sentences in the timeline.
 pub const MIRRORS_NEED: i16 = 33;
 
-/// The first level of [`MIRROR_VERSION`] with stored halts. The first halt sets it, which keeps out nodes of 0.3.0:
-/// they would drop it from their snapshots, and copy on as leaders.
+/// The first level of [`MIRROR_VERSION`] with stored halts. The first halt sets it, which keeps out nodes of 0.3.0.
 pub const HALTS_ARE_STORED: i16 = 2;
 
 /// Tiered storage. It is Ottla's own, and off until the first topic is tiered: so a cluster without

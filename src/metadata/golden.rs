@@ -345,10 +345,6 @@ fn golden_of_mirrors() -> Vec<(MetadataRecord, &'static str)> {
         ),
         (MirrorRecord::SourceRemoved { cluster_id: "c".into() }, "011200026300"),
         (
-            topic(None, &[3]),
-            "0113000000000000000000000000000000001102630274000000000000000000000000000000000100050200000003",
-        ),
-        (
             topic(None, &[]),
             "01130000000000000000000000000000000011026302740000000000000000000000000000000000",
         ),
@@ -372,6 +368,10 @@ fn golden_of_mirrors() -> Vec<(MetadataRecord, &'static str)> {
         (
             MirrorRecord::Promoted { topics: vec![(topic_id, vec![Offset(0), Offset(9)])] },
             "011600020000000000000000000000000000001103000000000000000000000000000000090000",
+        ),
+        (
+            topic(None, &[3]),
+            "0117000000000000000000000000000000001102630274000000000000000000000000000000000100050200000003",
         ),
     ];
     records.map(|(record, stored)| (MetadataRecord::Mirror(record), stored)).into()
@@ -464,7 +464,7 @@ fn every_record_has_the_bytes_that_it_was_released_with() {
     }
     let mut types: Vec<u32> = golden.iter().map(|(record, _)| record.type_id()).collect();
     types.dedup();
-    assert_eq!(types, (1..=22).collect::<Vec<_>>());
+    assert_eq!(types, (1..=23).collect::<Vec<_>>());
 }
 
 #[test]
@@ -504,7 +504,7 @@ fn records_and_causes_wait_for_the_level_that_they_were_released_with() {
 fn unknown_record_type_or_version_is_a_descriptive_error() {
     for (stored, message) in [
         ("020500", "metadata record with frame version 2"),
-        ("011700", "metadata record of unknown type 23: this node is too old"),
+        ("011800", "metadata record of unknown type 24: this node is too old"),
         ("010501", "metadata record of type 5 in unknown version 1: this node is too old"),
         ("0105", "metadata record is corrupt"),
         ("010a000266000200ff", "metadata record has 1 bytes too many"),

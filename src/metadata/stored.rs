@@ -138,7 +138,7 @@ impl MetadataRecord {
             return Err(RecordError::UnknownFrame(frame));
         }
         let kind = reader.unsigned_varint()?;
-        if !(1..=22).contains(&kind) {
+        if !(1..=23).contains(&kind) {
             return Err(RecordError::UnknownType(kind));
         }
         let version = reader.unsigned_varint()?;
@@ -213,7 +213,7 @@ fn read_body(kind: u32, r: &mut Reader) -> Result<MetadataRecord, RecordError> {
         }
         11..=15 => MetadataRecord::Access(stored_access::load(kind, r)?),
         16 => MetadataRecord::Balancing(Arc::new(stored_balancing::load(r)?)),
-        17..=22 => MetadataRecord::Mirror(stored_mirror::load(kind, r)?),
+        17..=23 => MetadataRecord::Mirror(stored_mirror::load(kind, r)?),
         other => return Err(RecordError::UnknownType(other)),
     })
 }

@@ -43,7 +43,7 @@ ottla_protocol::message! {
         cluster_id: Str [0..];
     }
 
-    /// Type 19: a topic is mirrored.
+    /// Type 19: a topic is mirrored. Type 23: some of its partitions have diverged.
     pub message StoredMirroredTopic (flexible 0) {
         topic_id: Uuid [0..];
         source_cluster_id: Str [0..];
@@ -83,7 +83,9 @@ pub(super) fn type_id(record: &MirrorRecord) -> u32 {
     match record {
         MirrorRecord::Source(_) => 17,
         MirrorRecord::SourceRemoved { .. } => 18,
-        MirrorRecord::Topic { .. } => 19,
+        MirrorRecord::Topic { diverged, .. } if diverged.is_empty() => 19,
+        // 0.3.0 stops at this type. It would skip a tag of 19, and drop the halts from its next snapshot.
+        MirrorRecord::Topic { .. } => 23,
         MirrorRecord::Sealed { .. } => 20,
         MirrorRecord::Resumed { .. } => 21,
         MirrorRecord::Promoted { .. } => 22,
@@ -139,7 +141,7 @@ pub(super) fn load(kind: u32, r: &mut Reader) -> Result<MirrorRecord, RecordErro
             let stored = StoredMirrorRemoved::decode(r, 0)?;
             MirrorRecord::SourceRemoved { cluster_id: owned(&stored.cluster_id) }
         }
-        19 => {
+        19 | 23 => {
             let stored = StoredMirroredTopic::decode(r, 0)?;
             let source_topic_id = TopicId(stored.source_topic_id);
             MirrorRecord::Topic {
