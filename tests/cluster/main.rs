@@ -40,7 +40,7 @@
 //! - `upgrade`: a running cluster of the last release is upgraded node by node; `old_data`: data
 //!   that each release stored opens completely
 //! - `kafka_disks`: a node takes over a directory that Kafka wrote
-//! - `mirror`: a move from one cluster to another, with the same offsets
+//! - `mirror`: a move from one cluster to another, with the same offsets; `mirror_halt`: one whose source loses records
 //! - `schemas`: the schema registry while its leaders are killed
 //! - `operator`: a broker that must not be unregistered, a throttled client, `ottla health`
 //! - `missing_coordinator`: tools do not act on an incomplete list of groups or transactions
@@ -78,6 +78,7 @@ mod logs;
 mod lost_majority;
 mod members;
 mod mirror;
+mod mirror_halt;
 mod missing_coordinator;
 mod namespaces;
 mod networks;

@@ -5,21 +5,20 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Stdio;
 
 use rdkafka::message::Message;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 
 use crate::data_path::read;
-use crate::harness::{Cluster, Host, OTTLA, PATIENCE, eventually, free_port, ottla_command};
-use crate::upgrade::released;
+use crate::harness::{Cluster, PATIENCE, eventually, free_port, ottla_command};
 
-const SMALL: &str = "offsets.topic.num.partitions=1\ntransaction.state.log.num.partitions=1\n\
+pub const SMALL: &str = "offsets.topic.num.partitions=1\ntransaction.state.log.num.partitions=1\n\
                      group.initial.rebalance.delay.ms=0";
 
 /// Runs a tool, and returns its exit code with all that it printed.
-fn run(cluster: &Cluster, line: &str) -> (i32, String) {
+pub fn run(cluster: &Cluster, line: &str) -> (i32, String) {
     let output = cluster.ottla_output(&line.split(' ').collect::<Vec<_>>());
     let printed = [output.stdout, output.stderr].concat();
     (output.status.code().expect("an exit code"), String::from_utf8_lossy(&printed).into_owned())
@@ -27,7 +26,7 @@ fn run(cluster: &Cluster, line: &str) -> (i32, String) {
 
 /// Runs a tool that must end with `code` and say each of `parts`. Runs of spaces count as one.
 #[track_caller]
-fn expect(cluster: &Cluster, line: &str, code: i32, parts: &[&str]) -> String {
+pub fn expect(cluster: &Cluster, line: &str, code: i32, parts: &[&str]) -> String {
     let (ended, printed) = run(cluster, line);
     assert!(ended == code && says(&printed, parts), "{line}: exit code {ended}\n{printed}");
     printed
@@ -38,7 +37,7 @@ fn says(printed: &str, parts: &[&str]) -> bool {
     parts.iter().all(|part| text.contains(part))
 }
 
-fn await_status(cluster: &Cluster, code: i32, parts: &[&str]) {
+pub fn await_status(cluster: &Cluster, code: i32, parts: &[&str]) {
     eventually(&format!("a status with {parts:?}"), || {
         let (ended, printed) = run(cluster, "mirror status");
         (ended == code && says(&printed, parts)).then_some(())
@@ -60,7 +59,7 @@ fn promote_over_http(port: u16, body: &str) -> std::io::Result<String> {
 }
 
 /// Produces lines with a new idempotent producer. Returns its complaint, if it has one.
-fn produce(cluster: &Cluster, topic: &str, lines: &str) -> Result<(), String> {
+pub fn produce(cluster: &Cluster, topic: &str, lines: &str) -> Result<(), String> {
     let mut process = ottla_command()
         .args(["console-producer", "--bootstrap-server", &cluster.bootstrap(), "--topic", topic])
         .stdin(Stdio::piped())
@@ -77,7 +76,7 @@ fn produce(cluster: &Cluster, topic: &str, lines: &str) -> Result<(), String> {
 }
 
 /// The first committed records of partition 0, as `offset:value`.
-fn records(cluster: &Cluster, topic: &str, count: usize) -> String {
+pub fn records(cluster: &Cluster, topic: &str, count: usize) -> String {
     let records = read(cluster, topic, 0, count).into_iter().map(|record| {
         format!("{}:{}", record.offset(), String::from_utf8_lossy(record.payload().unwrap()))
     });
@@ -343,84 +342,4 @@ fn secured_source_names_missing_rights_and_its_password_stays_hidden() {
     printed += &expect(&new, "mirror status --json", 0, &["\"records_behind\": 0"]);
     printed += &(new.ottla(&["timeline"]) + &new.node(1).log_output());
     assert!(!printed.contains("-secret"), "{printed}");
-}
-
-/// Node 1 is only a controller. Node 2 is the broker.
-fn with_separate_controller() -> Cluster {
-    let root = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::configure(root, Path::new(OTTLA), &[Host::local()], 1, "");
-    let node = cluster.node(1);
-    let text = fs::read_to_string(&node.config).unwrap();
-    let text = text.replace("broker,", "").replace(&format!("PLAINTEXT://{},", node.server()), "");
-    let kept =
-        text.lines().filter(|it| !it.starts_with("advertised.") && !it.starts_with("inter."));
-    fs::write(&node.config, Vec::from_iter(kept).join("\n")).unwrap();
-    cluster.spawn(1);
-    cluster.add_broker(SMALL);
-    // The tools are given every node's port.
-    cluster.nodes[0].port = cluster.node(2).port;
-    cluster.await_brokers(1);
-    cluster
-}
-
-fn last_snapshot(cluster: &Cluster, id: i32) -> Option<PathBuf> {
-    let folder = cluster.node(id).directory.join("__cluster_metadata-0");
-    let files = fs::read_dir(folder).unwrap().map(|it| it.unwrap().path());
-    files.filter(|path| path.extension().is_some_and(|it| it == "checkpoint")).max()
-}
-
-#[test]
-fn stored_halt_keeps_the_last_release_out_until_it_is_settled() {
-    let (mut old, mut new) = (Cluster::start(1, SMALL), with_separate_controller());
-    let start = |source: &Cluster| format!("mirror start --from {} --topic *", source.bootstrap());
-    old.create_topic("orders", 1, 1, &[]);
-    produce(&old, "orders", "a\n").unwrap();
-    old.terminate(1);
-    let mut restored = old.copy();
-    old.spawn(1);
-    old.await_in_sync("orders", 1);
-    produce(&old, "orders", "lost\n").unwrap();
-    expect(&new, &start(&old), 0, &[]);
-    expect(&new, "mirror status --wait --timeout 60", 0, &[]);
-    old.kill(1);
-    restored.spawn(1);
-    restored.await_in_sync("orders", 1);
-    expect(&new, &start(&restored), 0, &[]);
-
-    let lower = "features downgrade --feature ottla.mirror.version=1";
-    let await_stored_halt = |cluster: &Cluster| {
-        eventually("the controller to know of the halt", || {
-            let (_, printed) = run(cluster, &format!("{lower} --dry-run"));
-            printed.contains("topic orders is halted").then_some(())
-        });
-    };
-    await_stored_halt(&new);
-    // Nothing shows the difference any more.
-    restored.kill(1);
-    new.terminate(2);
-    new.terminate(1);
-
-    new.nodes[0].program = released();
-    new.spawn(1);
-    let refusal = new.await_refusal(1);
-    assert!(refusal.contains("23"), "{refusal}");
-    new.nodes[0].program = OTTLA.into();
-    new.spawn(1);
-    new.spawn(2);
-    new.await_in_sync("orders", 1);
-    await_stored_halt(&new);
-    await_status(&new, 2, &["an earlier leader"]);
-
-    expect(&new, "mirror promote --now", 0, &["retention"]);
-    let before = [2, 1].map(|id| (id, last_snapshot(&new, id)));
-    expect(&new, lower, 0, &["downgraded to 1"]);
-    for (id, before) in before {
-        eventually("a snapshot at level 1", || (last_snapshot(&new, id) > before).then_some(()));
-        new.terminate(id);
-        new.nodes[id as usize - 1].program = released();
-    }
-    new.spawn(1);
-    new.spawn(2);
-    new.await_in_sync("orders", 1);
-    assert_eq!(records(&new, "orders", 2), "0:a 1:lost");
 }
