@@ -65,7 +65,7 @@ fn stored_halt_keeps_the_last_release_out_until_it_is_settled() {
     new.nodes[0].program = released();
     new.spawn(1);
     let refusal = new.await_refusal(1);
-    assert!(refusal.contains("23"), "{refusal}");
+    assert!(refusal.contains("unknown type 23"), "{refusal}");
     new.nodes[0].program = OTTLA.into();
     new.spawn(1);
     new.spawn(2);
