@@ -9,20 +9,14 @@ use ottla_record::{Batch, BatchBuilder};
 use ottla_types::{LeaderEpoch, Offset};
 
 impl Log {
-    /// Brings the log's end up to `end` at least, even if the disk counts as full: with `batch`, or else with an empty one.
-    pub(crate) fn fill_up_to(
-        &self,
-        end: Offset,
-        batch: Option<&Batch>,
-        epoch: LeaderEpoch,
-    ) -> Result<(), StorageError> {
+    /// Brings the log's end up to `end` at least, even if the disk counts as full.
+    pub(crate) fn fill_up_to(&self, end: Offset, epoch: LeaderEpoch) -> Result<(), StorageError> {
         let fill = || -> Result<(), AppendError> {
             let mut writer = self.writer.lock();
             self.check_open()?;
             self.fill_to_mirrored_end(&mut writer, epoch)?;
             if self.log_end_offset() < end {
-                let batch = batch.cloned().map_or_else(|| self.filler(end), Ok)?;
-                self.stamp_and_take(&mut writer, vec![batch], epoch)?;
+                self.stamp_and_take(&mut writer, vec![self.filler(end)?], epoch)?;
             }
             Ok(())
         };
@@ -44,7 +38,7 @@ impl Log {
         self.write_run(writer, vec![self.filler(to)?], epoch)
     }
 
-    pub(crate) fn filler(&self, to: Offset) -> Result<Batch, AppendError> {
+    fn filler(&self, to: Offset) -> Result<Batch, AppendError> {
         let (log_end, last) = (self.log_end_offset(), to.plus(-1));
         let mut builder = BatchBuilder::new(if to.since(log_end) > REACH { last } else { log_end });
         builder.reach_to(last).map_err(invalid)?;

@@ -34,12 +34,9 @@ impl Log {
 
 /// Begins leader epochs in logs of one directory. Returns a result for each, in their order.
 fn begin_all(new_epochs: Vec<NewEpoch>) -> Vec<Result<(), StorageError>> {
-    let taken: Vec<_> =
-        new_epochs.iter().map(|(log, epoch)| log.take_back_last_batch(*epoch)).collect();
-    let outcomes = taken.into_iter().zip(store_all(&new_epochs));
-    let settled = new_epochs.iter().zip(outcomes).map(|((log, epoch), (last, stored))| {
+    let settled = new_epochs.iter().zip(store_all(&new_epochs)).map(|((log, epoch), stored)| {
         stored?;
-        log.give_up_unreached_basis(*epoch, last?.as_ref())?;
+        log.give_up_unreached_basis(*epoch)?;
         log.end_copy()
     });
     settled.collect()

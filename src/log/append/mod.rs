@@ -5,6 +5,7 @@
 //! - `mirrored`: appends another cluster's batches as a leader, with their offsets; `empty_batches`: those without records
 //! - `rolling`: decides when a segment is sealed and another begins; `extent`: the part of a segment that
 //!   batches take
+//! - `restamp`: gives the last batch a new leader epoch
 //! - `delays`: notes where the records end that a header flags
 
 mod delays;
@@ -13,6 +14,7 @@ pub(crate) mod extent;
 pub(crate) mod leader_epochs;
 pub(crate) mod leading;
 pub(crate) mod mirrored;
+mod restamp;
 pub(crate) mod rolling;
 
 use std::io::IoSlice;

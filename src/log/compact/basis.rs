@@ -3,17 +3,15 @@
 //!
 //! The file of `removed` has this too. It is written before anything is removed or copied.
 
-use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::error::{AppendError, ReadError, StorageError, TruncateError};
+use crate::error::{StorageError, TruncateError};
 use crate::known::basis::CompactionBasis;
 use crate::known::producers::Mirrored;
 use crate::known::removed::RemovedTombstones;
 use crate::partition_log::{Log, Trimming};
 use crate::trim::truncate::Gap;
-use ottla_record::{Batch, assign};
 use ottla_storage::offload;
 use ottla_types::{LeaderEpoch, Offset};
 
@@ -105,73 +103,30 @@ impl Log {
         self.basis_to_inherit(theirs).map_or(Ok(()), |basis| self.set_basis(&trimming, basis))
     }
 
-    /// Takes the last batch off half a mirror, before `epoch` begins. A mirror's offsets are its source's, so it has none to
-    /// spare for an empty batch. Blocks if it takes one.
-    pub(crate) fn take_back_last_batch(
-        &self,
-        epoch: LeaderEpoch,
-    ) -> Result<Option<Batch>, StorageError> {
-        if self.unreached_basis().is_none()
-            || self.mirrored() != Some(Mirrored::All)
-            || self.removed_tombstones().is_mixed
-            || self.latest_epoch() > Some(epoch)
-        {
-            return Ok(None);
-        }
-        let end = self.log_end_offset();
-        let mut read = match self.read(end.plus(-1), end, 1, true) {
-            Ok(read) => read,
-            Err(ReadError::Io { path, source }) => {
-                return Err(StorageError::io("read", &path)(source));
-            }
-            // If it is corrupt, the whole log is repaired from another replica.
-            Err(_) => return Ok(None),
-        };
-        let last = Batch::split_from(&mut read.records).ok();
-        if last.is_some() {
-            // A crash may come before it is written again.
-            self.shared.with_reserve(|| self.set_aside_from_blocking(end.plus(-1)))?;
-        }
-        self.truncate_to_blocking(end.plus(-1)).map_err(failed)?;
-        // A log that 0.3.0 has truncated may end in a gap, which has room for an empty one.
-        last.map_or_else(|| self.filler(end), Ok).map(Some).map_err(AppendError::into_storage)
-    }
-
-    /// Writes the only batch of half a mirror again, which spans the log's start. Followers that lack its epoch keep nothing.
-    fn restore_only_batch(&self, batch: &Batch, epoch: LeaderEpoch) -> Result<(), StorageError> {
-        let mut bytes = batch.bytes.to_vec();
-        assign(&mut bytes, batch.header.base_offset, epoch, None).map_err(failed)?;
-        self.append_around_start_blocking(bytes.into(), epoch)
-            .map_err(AppendError::into_storage)?;
-        self.flush_blocking()?;
-        self.set_basis(&self.trimming.lock(), self.basis_at(self.log_end_offset()))
-    }
-
     /// For the leader of `epoch`: what it lacks is lost with its election. Blocks if the log ends before its basis.
     ///
-    /// Other replicas may have those values. So an empty batch stands for their tombstones, which count as removed at once:
-    /// whoever lacks that batch copies the log again, and so does whoever loses it. A mirror writes its `last` batch instead.
-    pub(crate) fn give_up_unreached_basis(
-        &self,
-        epoch: LeaderEpoch,
-        last: Option<&Batch>,
-    ) -> Result<(), StorageError> {
+    /// Other replicas may have those values. So a last batch of `epoch` stands for their tombstones, which count as removed
+    /// at once: whoever lacks that batch copies the log again, and so does whoever loses it.
+    pub(crate) fn give_up_unreached_basis(&self, epoch: LeaderEpoch) -> Result<(), StorageError> {
+        let log_end = self.log_end_offset();
         // With a later epoch in the log, nothing is written in this one.
-        if self.basis.lock().end <= self.log_end_offset() || self.latest_epoch() != Some(epoch) {
+        if self.basis.lock().end <= log_end || self.latest_epoch() != Some(epoch) {
             return Ok(());
         }
-        let log_end = self.log_end_offset();
-        if let Some(only) = last.filter(|batch| batch.header.base_offset < log_end) {
-            return self.restore_only_batch(only, epoch);
-        }
+        // Followers of an empty log keep nothing. A mixed or corrupt one will get a follower's values.
+        let marked_end = if self.is_empty() || self.removed_tombstones().is_mixed {
+            None
+        } else if self.mirrored() == Some(Mirrored::All) {
+            // Its offsets are its source's, so it has none to spare for an empty batch.
+            self.restamp_last_batch(epoch)?.then_some(log_end)
+        } else {
+            Some(log_end.plus(1))
+        };
         let trimming = self.trimming.lock();
-        // Followers of an empty log keep nothing. A mixed one will get a follower's values.
-        let is_mirror = self.mirrored() == Some(Mirrored::All);
-        if last.is_none() && (self.is_empty() || self.removed_tombstones().is_mixed || is_mirror) {
+        let Some(end) = marked_end else {
             return self.set_basis(&trimming, self.basis_at(log_end));
-        }
+        };
         ottla_types::reached!("log: half a copy of a compacted log leads");
-        let end = last.map_or(log_end.plus(1), |batch| batch.header.next_offset());
         tracing::warn!(
             log = %self.topic_partition,
             "this replica leads with a part of a compacted log, up to offset {end}. Keys whose last values came later \
@@ -180,14 +135,11 @@ impl Log {
         let id = self.shared.random.bits().cast_signed();
         let removed = RemovedTombstones { end, id, lost_end: end, ..self.removed_tombstones() };
         let basis = CompactionBasis { end, epoch };
-        // This comes first: after a crash the log still ends before its basis.
+        // In this order, a crash leaves a log that has the batch or still ends before its basis.
         self.store_removed(&trimming, removed, basis)?;
         *self.removed.lock() = removed;
         *self.basis.lock() = basis;
-        self.fill_up_to(end, last, epoch)?;
-        drop(trimming);
-        // It was durable before.
-        last.map_or(Ok(()), |_| self.flush_blocking().map(drop))
+        self.fill_up_to(end, epoch)
     }
 
     pub(crate) fn raise_basis(
@@ -204,8 +156,4 @@ impl Log {
         *self.basis.lock() = basis;
         Ok(())
     }
-}
-
-fn failed(error: impl Display) -> StorageError {
-    StorageError::Poisoned(error.to_string())
 }

@@ -615,6 +615,7 @@ impl<'a> Recovery<'a> {
         }
         forget_what_is_gone(&opened, &self.stored.segments, &self.stored.aborted)?;
         opened.correct_start_file(self.start_file)?;
+        opened.finish_restamp()?;
         Ok(opened)
     }
 

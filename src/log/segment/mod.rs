@@ -274,6 +274,13 @@ impl Segment {
         self.file.write_at(parts, self.size_bytes()).map_err(StorageError::io("write", &self.path))
     }
 
+    /// Replaces published bytes, durably.
+    pub(crate) fn overwrite(&self, position: u64, bytes: &[u8]) -> Result<(), StorageError> {
+        let written = self.file.write_at(&[IoSlice::new(bytes)], position);
+        written.map_err(StorageError::io("write", &self.path))?;
+        self.sync()
+    }
+
     /// Publishes one batch that has been written behind the published bytes.
     pub fn publish(&self, header: &BatchHeader) {
         let position = self.size_bytes();

@@ -12,7 +12,7 @@
 //! - `brought_along`: logs of other clusters and programs
 //! - `forgetting`: retention and deleted records against a model
 //! - `compacting`, `compaction_model`: compaction, step by step and against a model
-//! - `tombstones`: what a log remembers of removed ones
+//! - `tombstones`: what a log remembers of removed ones; `half_mirror`: half a copy of a compacted mirror leads
 //! - `failing`: failing and full disks
 //! - `damage`: a table of the outcome of each kind of damage
 //! - `moving`: a log moves to another data directory
@@ -47,6 +47,7 @@ mod failing;
 mod few_files;
 mod flushing;
 mod forgetting;
+mod half_mirror;
 mod lost_start;
 mod mending;
 mod mirroring;

@@ -3,11 +3,9 @@
 use std::sync::Arc;
 
 use super::compacting::{LIMITS, append, compacted_log, content, pass, write};
-use super::replacing::LAST_OFFSET_DELTA;
-use super::verifying::overwrite;
+use super::tiering::reopen;
 use super::world::*;
 use crate::compact::removed::REMOVED_FILE;
-use crate::known::producers::Mirrored;
 use crate::{AppendOrigin, CompactionBasis, Log, LogDirectory, Mending, RemovedTombstones};
 use ottla_record::EndTransactionMarker;
 use ottla_storage::Disk;
@@ -129,37 +127,6 @@ fn rule_cuts_half_a_copy_that_leads_gets_an_empty_batch_even_on_a_full_disk() {
     }
 }
 
-#[test]
-fn rule_cuts_half_a_mirror_that_leads_writes_its_last_batch_again() {
-    for (start, end, offsets) in [
-        (0, 9, &[0, 1, 2, 3, 4, 6, 7, 8][..]),
-        (6, 9, &[6, 7, 8]),
-        (7, 9, &[7, 8]),
-        (0, 5, &[0, 1, 2, 3, 4]),
-        (0, 6, &[0, 1, 2, 3, 4]),
-    ] {
-        let (world, epoch) = (World::new(), EPOCH.next());
-        let (directory, log) = compacted_log(&world);
-        log.set_mirrored_blocking(Mirrored::All).unwrap();
-        log.inherit_basis(CompactionBasis { end: THEIRS.end, epoch: EPOCH }).unwrap();
-        follow(&directory, &log);
-        log.append_as_follower(batch_at(Offset(6), EPOCH, 3), EPOCH).unwrap();
-        log.set_high_watermark(Offset(9));
-        log.advance_log_start_blocking(Offset(start)).unwrap();
-        // While the first batch is corrupt, a truncation at 6 leaves the log's end in the gap, as one of 0.3.0 does.
-        overwrite(&world, Offset::ZERO, LAST_OFFSET_DELTA, &[if end == 6 { 0 } else { 4 }]);
-        log.truncate_to_blocking(Offset(end)).unwrap();
-        overwrite(&world, Offset::ZERO, LAST_OFFSET_DELTA, &[4]);
-        log.assign_epoch_blocking(epoch).unwrap();
-
-        let log = world.crash(1).open().log(&orders()).unwrap();
-        let read = read_all(&log, 1_000).into_iter().map(|record| record.offset.0);
-        assert_eq!(read.filter(|offset| *offset >= start).collect::<Vec<_>>(), offsets);
-        let basis = CompactionBasis { end: Offset(end), epoch };
-        assert_eq!((log.log_start_offset(), log.compaction_basis()), (Offset(start), basis));
-    }
-}
-
 #[tokio::test]
 async fn rule_cuts_log_that_awaits_its_repair_reuses_no_offset_of_a_gap() {
     for offset in [8, 10] {
@@ -174,6 +141,23 @@ async fn rule_cuts_log_that_awaits_its_repair_reuses_no_offset_of_a_gap() {
         let appended = log.append_as_leader(batch(1), EPOCH.next(), AppendOrigin::Client);
         assert_eq!(appended.unwrap().base_offset, Offset(offset));
     }
+}
+
+#[tokio::test]
+async fn rule_salvage_takes_back_the_segment_behind_a_gap_that_only_the_catalog_knew() {
+    let world = World::new();
+    let (directory, log) = compacted_log(&world);
+    follow(&directory, &log);
+    log.append_as_follower(batch_at(Offset(10), EPOCH, 3), EPOCH).unwrap();
+    log.truncate_and_repair(Offset(10)).await.unwrap();
+    settle(&directory, &log);
+    follow(&directory, &log);
+
+    let (_directory, log) = reopen(&world.crash(1), true);
+    assert_eq!(log.log_end_offset(), Offset(5));
+    log.salvage_blocking(false).unwrap();
+    log.end_repair_blocking(log.demanded_repairs()).unwrap();
+    assert_eq!(offsets(&read_all(&log, 1_000)), [0, 1, 2, 3, 4, 10, 11, 12, 13, 14]);
 }
 
 #[test]

@@ -25,7 +25,7 @@ pub(super) fn overwrite(world: &World, base: Offset, position: u64, bytes: &[u8]
 }
 
 /// Verifies one segment in steps of `budget` bytes, and returns the findings.
-fn verify(log: &Arc<Log>, base: Offset, budget: u64) -> Vec<Finding> {
+pub(super) fn verify(log: &Arc<Log>, base: Offset, budget: u64) -> Vec<Finding> {
     let mut check = log.verify_segment(base).unwrap();
     while !check.is_done() {
         check.step(budget);

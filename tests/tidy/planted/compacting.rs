@@ -57,8 +57,8 @@ pub const UNCLEAN_BUGS: &[Bug] = &[
         breaks: "followers keep values that the elected half of a copy lacks (rule `cuts`)",
         edits: &[(
             "src/log/compact/basis.rs",
-            ".is_mixed || is_mirror) {",
-            ".is_mixed || is_mirror || PLANTED) {",
+            "if self.is_empty() || self.removed_tombstones().is_mixed {",
+            "if PLANTED || self.is_empty() || self.removed_tombstones().is_mixed {",
         )],
     },
 ];
