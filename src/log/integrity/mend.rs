@@ -216,7 +216,7 @@ impl Mending {
             let found = self.segment.headers_from(at, ReadMode::Blocking).next().transpose();
             let read = |it: Located| self.segment.batch_at(it.position, &it.header);
             match found.and_then(|found| found.map(read).transpose()) {
-                Ok(Some(marker)) if marker.header.base_offset == at && self.written <= at => {
+                Ok(Some(marker)) if self.is_marker_of(&aborted, &marker) && self.written <= at => {
                     self.file.append(&marker.bytes, &marker.header)?;
                     self.written = at.plus(1);
                 }
@@ -225,6 +225,15 @@ impl Mending {
             }
         }
         Ok(())
+    }
+
+    /// The checksum covers neither offset nor leader epoch: this may be another batch, or a corrupt one.
+    fn is_marker_of(&self, aborted: &AbortedTransaction, batch: &Batch) -> bool {
+        let (header, at) = (&batch.header, aborted.last_offset);
+        (header.base_offset, header.producer_id) == (at, aborted.producer_id)
+            && self.epochs.epoch_at(at) == Some(header.partition_leader_epoch)
+            && header.is_control()
+            && end_of_transaction(batch).is_some_and(|marker| !marker.committed)
     }
 
     /// Takes a batch for the range that [`Self::advance`] reported as missing.

@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::compacting::{append, compact, compacted, compacted_log, content, write};
+use super::verifying::{overwrite, verify};
 use super::world::*;
 use crate::segment::file_name;
-use crate::{AppendOrigin, Log, LogDirectory, MendError, MendStep, Mending};
+use crate::{AppendOrigin, Log, LogDirectory, MendError, MendStep, Mending, ReadMode};
 use ottla_record::{Batch, BatchBuilder, EndTransactionMarker, HEADER_BYTES, batches};
 use ottla_storage::{Disk, OpenMode, Operation};
 use ottla_topic_config::TopicConfig;
@@ -152,34 +153,66 @@ fn compacted_replica(passes: usize) -> (World, Arc<LogDirectory>, Arc<Log>) {
     (world, directory, log)
 }
 
+/// Takes all sealed segments from `source`, as the repair of a compacted log does.
+fn mend_from(log: &Arc<Log>, source: &Log) {
+    let end = log.log_end_offset();
+    let given = source.read(Offset::ZERO, end, 1 << 20, true).unwrap().records;
+    for segment in log.sealed_segments() {
+        let mut check = log.verify_segment(segment.base_offset()).unwrap();
+        while check.step(300) > 0 {}
+        let mut mending = Mending::begin(&check).unwrap();
+        let (from, to) = (segment.base_offset(), segment.next_offset());
+        let aborted = aborted_between(source, from, end);
+        mending.note_aborted(aborted.iter().map(|it| (it.producer_id, it.first_offset)));
+        let all = batches(&given).map(Result::unwrap);
+        for batch in all.filter(|it| (from..to).contains(&it.header.base_offset)) {
+            mending.fill(&batch).unwrap();
+        }
+        mending.finish().unwrap();
+    }
+}
+
+/// Compacts such a replica, and returns what is left of its first three keys.
+fn left_after_compaction(world: &World, directory: &LogDirectory, log: &Arc<Log>) -> Vec<String> {
+    for _ in 0..2 {
+        write(world, log, &[("busy", Some("1"))]);
+        settle(directory, log);
+        compact(world, log);
+        world.clock.advance(compacted().delete_retention);
+    }
+    let mut left = content(log);
+    left.retain(|it| ["deleted", "aborted", "committed"].iter().any(|key| it.contains(key)));
+    left
+}
+
 #[test]
 fn compacted_log_that_is_mended_from_any_replica_shows_only_committed_and_latest_records() {
     for (ours, theirs) in (0..=4).flat_map(|ours| (0..=4).map(move |theirs| (ours, theirs))) {
         let ((world, directory, log), source) =
             (compacted_replica(ours), compacted_replica(theirs));
-        let end = log.log_end_offset();
-        let given = source.2.read(Offset::ZERO, end, 1 << 20, true).unwrap().records;
-        for segment in log.sealed_segments() {
-            let mut check = log.verify_segment(segment.base_offset()).unwrap();
-            while check.step(300) > 0 {}
-            let mut mending = Mending::begin(&check).unwrap();
-            let (from, to) = (segment.base_offset(), segment.next_offset());
-            let aborted = aborted_between(&source.2, from, end);
-            mending.note_aborted(aborted.iter().map(|it| (it.producer_id, it.first_offset)));
-            let all = batches(&given).map(Result::unwrap);
-            for batch in all.filter(|it| (from..to).contains(&it.header.base_offset)) {
-                mending.fill(&batch).unwrap();
-            }
-            mending.finish().unwrap();
-        }
-        for _ in 0..2 {
-            write(&world, &log, &[("busy", Some("1"))]);
-            settle(&directory, &log);
-            compact(&world, &log);
-            world.clock.advance(compacted().delete_retention);
-        }
-        let mut left = content(&log);
-        left.retain(|it| ["deleted", "aborted", "committed"].iter().any(|key| it.contains(key)));
+        mend_from(&log, &source.2);
+        let left = left_after_compaction(&world, &directory, &log);
         assert_eq!(left, ["5:committed=1"], "{ours} passes here, {theirs} there");
+    }
+}
+
+#[test]
+fn repair_of_a_compacted_log_keeps_nothing_corrupt_that_the_checksum_does_not_cover() {
+    let source = compacted_replica(4);
+    let first = Arc::clone(&compacted_replica(0).2.sealed_segments()[0]);
+    for batch in first.headers_from(Offset::ZERO, ReadMode::Blocking) {
+        let position = batch.unwrap().position;
+        // The lowest bytes of base offset, length and leader epoch, and the magic byte.
+        for (byte, bit) in [7, 11, 15, 16].into_iter().flat_map(|it| (0..3).map(move |n| (it, n))) {
+            let case = format!("bit {bit} of byte {byte} of the batch at {position}");
+            let (world, directory, log) = compacted_replica(0);
+            let sound = first.bytes_at(position + byte, 1).unwrap()[0];
+            overwrite(&world, Offset::ZERO, position + byte, &[sound ^ (1 << bit)]);
+            mend_from(&log, &source.2);
+            assert_eq!(verify(&log, Offset::ZERO, u64::MAX), [], "{case}");
+            assert!(!content(&log).iter().any(|it| it.contains("aborted")), "{case}");
+            let left = left_after_compaction(&world, &directory, &log);
+            assert_eq!(left, ["5:committed=1"], "{case}");
+        }
     }
 }
