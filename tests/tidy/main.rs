@@ -58,6 +58,7 @@ const PURE: &[&str] = &[
     "log/compact/batch",
     "log/compact/decide",
     "log/compact/hash",
+    "log/compact/mapped",
     "log/compact/offset_map",
     "log/compact/range",
     "log/object/footer",

@@ -47,20 +47,6 @@ impl Log {
         self.local_log_start_offset() < offset && offset < end
     }
 
-    /// Sets the whole log aside and empties it, in the place of a truncation below its basis.
-    pub async fn empty_to_copy_again(self: &Arc<Self>) -> Result<(), TruncateError> {
-        let log = Arc::clone(self);
-        let job = move || {
-            ottla_types::reached!("log: a compacted log is emptied, as its basis is lost");
-            log.keep_outdated()?;
-            log.begin_anew_because(
-                log.log_start_offset(),
-                "the leader lacks records that compaction has relied on",
-            )
-        };
-        offload(&*self.shared.offload, job).await.map_err(StorageError::from)?
-    }
-
     /// Truncates the log below its basis. It serves nothing below `offset` until it is repaired from another replica.
     pub async fn truncate_and_repair(
         self: &Arc<Self>,

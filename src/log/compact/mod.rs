@@ -11,6 +11,7 @@
 //! - `range`: selects the part of a log to compact, how urgent that is, and the segments to merge
 //! - `decide`: decides which records may be removed; `batch`: rewrites a batch accordingly
 //! - `offset_map`, `hash`: keep the last offset of each key in bounded memory
+//! - `mapped`: notices an offset that changes during a pass
 //!
 //! # A pass
 //!
@@ -33,6 +34,7 @@ mod basis;
 pub(crate) mod batch;
 pub(crate) mod decide;
 pub(crate) mod hash;
+mod mapped;
 pub(crate) mod offset_map;
 mod pass;
 mod pause;

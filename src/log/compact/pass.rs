@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 
 use crate::compact::batch::{Counts, Outcome, clean, control_type, placeholder, with_content};
 use crate::compact::decide::{Decision, LastOf, Passed};
+use crate::compact::mapped::MappedOffsets;
 use crate::compact::offset_map::OffsetMap;
 use crate::compact::range::{Cleanable, Sealed, groups};
 use crate::compact::reader::BatchReader;
@@ -111,6 +112,7 @@ pub struct Cleaning {
     stage: Stage,
     buffer: Vec<u8>,
     flags: Vec<bool>,
+    mapped: MappedOffsets,
     cleaned: Cleaned,
 }
 
@@ -191,6 +193,7 @@ impl Cleaning {
             stage: Stage::Mapping(Box::new(mapping)),
             buffer: Vec::new(),
             flags: Vec::new(),
+            mapped: MappedOffsets::default(),
             cleaned: Cleaned::default(),
         })
     }
@@ -268,6 +271,7 @@ impl Cleaning {
             mapping.reader = Some(self.reader(segment, self.part.first_dirty));
             return Ok((Stage::Mapping(mapping), 0));
         };
+        let (segment, position) = (reader.segment().base_offset(), reader.position());
         let Some((header, range)) = reader.next_batch()? else {
             mapping.map.note_latest(reader.segment().next_offset().plus(-1));
             self.buffer = reader.into_buffer();
@@ -275,6 +279,7 @@ impl Cleaning {
         };
         let bytes = header.size_bytes() as u64;
         self.cleaned.mapped_bytes += bytes;
+        self.mapped.note(segment, position, header.base_offset);
         let noted = note_keys(&mut mapping, &header, reader.bytes(range), self.part.first_dirty)
             .map_err(|error| bad_batch(reader.segment(), &header, &error))?;
         if !noted {
@@ -348,12 +353,20 @@ impl Cleaning {
             return Ok((Stage::Writing(writing), 0));
         };
         let mut bytes = 0;
+        let (segment, position) = (reader.segment().base_offset(), reader.position());
         match reader.next_batch()? {
+            None if self.mapped.have_changed(segment) => {
+                let reason = "a batch has changed its offset during compaction".to_owned();
+                return Err(reader.segment().corrupt(0, reason).into());
+            }
             None => {
                 group.done += 1;
                 self.buffer = reader.into_buffer();
             }
             Some((header, range)) => {
+                self.mapped.read_again(segment, position, header.base_offset);
+                // Otherwise the first batch of an epoch could go, and with it all that shows the damage.
+                self.log.check_epoch(reader.segment(), position, &header)?;
                 let batch = reader.bytes(range);
                 bytes = batch.len() as u64;
                 let written = group.take(&mut writing, &header, batch, &mut self.flags);

@@ -41,6 +41,11 @@ impl BatchReader {
         &self.segment
     }
 
+    /// The position of the next batch.
+    pub(crate) fn position(&self) -> u64 {
+        self.position
+    }
+
     /// Returns the buffer, so that it can be used again.
     pub fn into_buffer(self) -> Vec<u8> {
         self.buffer

@@ -143,7 +143,7 @@ impl Log {
                     theirs.end
                 ),
             }
-            self.keep_outdated()?;
+            self.keep_outdated(end)?;
             self.begin_anew_because(
                 start.max(self.log_start_offset()),
                 "the leader has compacted tombstones away",

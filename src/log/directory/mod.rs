@@ -1,6 +1,7 @@
 //! One data directory: its identity, the logs in it, and the task that checkpoints them.
 //!
 //! - `opening`: opens it; `to_open`, `recovery`, `tail`: check what lies beyond the catalog's knowledge
+//! - `forgetting`: removes from the catalog what recovery has not found
 //! - `create`, `new_log`: creates logs; `room`, `free_space`: watches the room on the disk, and holds a
 //!   reserve
 //! - `kafkas`: recognises what Kafka wrote
@@ -39,6 +40,7 @@
 
 pub(crate) mod create;
 pub(crate) mod damage;
+mod forgetting;
 pub(crate) mod free_space;
 mod gone;
 pub(crate) mod kafkas;

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use crate::compact::removed::{self, REMOVED_FILE};
 use crate::directory::damage::DamageNotes;
-use crate::directory::tail::{MAX_SEARCHED_BYTES, NoBatch, Tail, check_batch};
+use crate::directory::forgetting::forget_what_is_gone;
+use crate::directory::tail::{LaterFiles, MAX_SEARCHED_BYTES, NoBatch, Tail, check_batch};
 use crate::directory::to_open::LogToOpen;
 use crate::error::{ReadError, StorageError};
 use crate::known::basis::CompactionBasis;
@@ -22,7 +23,7 @@ use crate::known::producers::{Forgotten, Producers};
 use crate::known::recovery_summary::RecoverySummary;
 use crate::known::removed::RemovedTombstones;
 use crate::known::salvageable::SalvageableFile;
-use crate::known::transactions::{AbortedTransaction, Transactions};
+use crate::known::transactions::Transactions;
 use crate::partition_log::{Log, LogParts, OutdatedFile, Starts};
 use crate::replace::swap::finish_swaps;
 use crate::salvage::files::Growth;
@@ -202,7 +203,7 @@ impl<'a> Recovery<'a> {
             }
             let entry = self.stored.segments.get(&base).cloned();
             let sealed_long_ago = entry.is_some() && last_stored != Some(base);
-            self.take(Arc::new(segment), entry, sealed_long_ago)?;
+            self.take(Arc::new(segment), entry, sealed_long_ago, &bases[index + 1..])?;
         }
         missing.next().map_or(Ok(()), |gone| self.cut_at_missing(gone))
     }
@@ -420,6 +421,7 @@ impl<'a> Recovery<'a> {
         segment: Arc<Segment>,
         entry: Option<SegmentEntry>,
         sealed_long_ago: bool,
+        later_bases: &[Offset],
     ) -> Result<(), StorageError> {
         let file_bytes = segment.file_bytes()?;
         let stored_bytes = entry.as_ref().map_or(0, |e| u64::try_from(e.size_bytes).unwrap_or(0));
@@ -445,7 +447,11 @@ impl<'a> Recovery<'a> {
         }
         let trusted = sealed_long_ago && segment.size_bytes() > 0;
         if !trusted {
-            self.scan(&segment, file_bytes)?;
+            let later = later_bases.split_first().map(|(next, bases)| {
+                Segment::open(&self.shared.disk, &self.path, *next)
+                    .map(|next| LaterFiles { next, bases })
+            });
+            self.scan(&segment, file_bytes, later.transpose()?.as_ref())?;
             if self.cache_only {
                 // This comes before any sync that would count them as durable, such as the one
                 // after a cut.
@@ -484,13 +490,19 @@ impl<'a> Recovery<'a> {
     }
 
     /// Checks and publishes the batches behind the published bytes, up to the first bad one.
-    fn scan(&mut self, segment: &Arc<Segment>, file_bytes: u64) -> Result<(), StorageError> {
+    fn scan(
+        &mut self,
+        segment: &Arc<Segment>,
+        file_bytes: u64,
+        later: Option<&LaterFiles>,
+    ) -> Result<(), StorageError> {
         let now = self.shared.clock.wall();
         if segment.next_offset() < self.recovery_point {
             self.tail.last_epoch = None;
         }
         while segment.size_bytes() < file_bytes {
-            let (reason, torn) = match check_batch(segment, file_bytes, self.tail.last_epoch) {
+            let checked = check_batch(segment, file_bytes, self.tail.last_epoch, later);
+            let (reason, torn) = match checked {
                 Ok(batch) => {
                     self.summary.scanned_bytes += batch.bytes.len() as u64;
                     // The recovery point is never below the log start, which may lie within the first batch.
@@ -664,33 +676,4 @@ impl<'a> Recovery<'a> {
             other => StorageError::Poisoned(other.to_string()),
         })
     }
-}
-
-/// Deletes segments and aborted transactions that are gone from the catalog, durably and before the log is used. Its next
-/// opening must not miss the same segments once more, and new records must not be taken for aborted ones.
-fn forget_what_is_gone(
-    log: &Log,
-    stored: &BTreeMap<Offset, SegmentEntry>,
-    aborted: &[AbortedTransaction],
-) -> Result<(), StorageError> {
-    let kept: BTreeSet<Offset> =
-        log.segments.load().iter().map(|segment| segment.base_offset()).collect();
-    let gone: Vec<(Offset, usize)> = stored
-        .iter()
-        .filter(|(base, _)| !kept.contains(base))
-        .map(|(&base, entry)| (base, entry.mark_count()))
-        .collect();
-    if gone.is_empty() && !log.recovery().lost_below_recovery_point {
-        return Ok(());
-    }
-    let mut writer = log.writer.lock();
-    log.settle(&mut writer, |batch| {
-        for (base, marks) in &gone {
-            stored::delete_segment_at(batch, log, *base, *marks);
-        }
-        let transactions = log.transactions.lock();
-        for aborted in aborted.iter().filter(|it| !transactions.is_aborted_at(it.last_offset)) {
-            stored::delete_aborted(batch, log, aborted);
-        }
-    })
 }

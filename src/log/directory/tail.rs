@@ -8,7 +8,7 @@ use crate::known::producers::Producers;
 use crate::known::transactions::Transactions;
 use crate::segment::Segment;
 use ottla_record::{Batch, BatchHeader, HEADER_BYTES, verify_crc};
-use ottla_types::{LeaderEpoch, ProducerId, TimestampMs};
+use ottla_types::{LeaderEpoch, Offset, ProducerId, TimestampMs};
 
 /// The distance behind a cut-off batch within which another one is looked for.
 pub(super) const MAX_SEARCHED_BYTES: u64 = 32 << 20;
@@ -40,6 +40,29 @@ impl Tail {
     }
 }
 
+/// The segments behind the one that is read.
+pub(crate) struct LaterFiles<'a> {
+    pub(super) next: Segment,
+    /// The base offsets of those behind `next`.
+    pub(super) bases: &'a [Offset],
+}
+
+impl LaterFiles<'_> {
+    /// True if the log goes on at `end` in another file, and `next` does not lead to the one behind it.
+    fn is_next_a_stranger(&self, end: Offset) -> Result<bool, NoBatch> {
+        if !self.bases.contains(&end) {
+            return Ok(false);
+        }
+        let file_bytes = self.next.file_bytes().map_err(NoBatch::Unreadable)?;
+        let (mut position, mut reached) = (0, None);
+        while let Some(header) = sound_header(&self.next, position, file_bytes)? {
+            position += header.size_bytes() as u64;
+            reached = Some(header.next_offset());
+        }
+        Ok(reached != self.bases.first().copied())
+    }
+}
+
 /// Reasons why there is no batch behind the published bytes.
 #[derive(Debug)]
 pub(crate) enum NoBatch {
@@ -58,6 +81,7 @@ pub(crate) fn check_batch(
     segment: &Segment,
     file_bytes: u64,
     last_epoch: Option<LeaderEpoch>,
+    later: Option<&LaterFiles>,
 ) -> Result<Batch, NoBatch> {
     let position = segment.size_bytes();
     let left = file_bytes - position;
@@ -94,7 +118,7 @@ pub(crate) fn check_batch(
         Err(ReadError::Corrupt { reason, .. }) => return damaged(reason),
         Err(error) => return Err(unreadable(error)),
     };
-    match contradicted(segment, file_bytes, &header, last_epoch)? {
+    match contradicted(segment, file_bytes, &header, last_epoch, later)? {
         Some(reason) => damaged(reason),
         None => Ok(batch),
     }
@@ -108,20 +132,29 @@ fn contradicted(
     file_bytes: u64,
     header: &BatchHeader,
     last_epoch: Option<LeaderEpoch>,
+    later: Option<&LaterFiles>,
 ) -> Result<Option<String>, NoBatch> {
     let end = segment.next_offset();
     let (base, epoch) = (header.base_offset, header.partition_leader_epoch);
-    let leaps = base > end || last_epoch.is_some_and(|last| epoch > last);
+    if base <= end && last_epoch.is_none_or(|last| epoch <= last) {
+        return Ok(None);
+    }
     let behind = segment.size_bytes() + header.size_bytes() as u64;
-    if !leaps || behind + HEADER_BYTES as u64 > file_bytes {
-        return Ok(None);
-    }
-    let head = segment.bytes_at(behind, HEADER_BYTES as u64).map_err(unreadable)?;
-    let Ok(next) = BatchHeader::parse(&head) else { return Ok(None) };
-    if behind + next.size_bytes() as u64 > file_bytes || segment.batch_at(behind, &next).is_err() {
-        return Ok(None);
-    }
     let count = i64::from(header.last_offset_delta) + 1;
+    let next_file = match later.filter(|_| behind == file_bytes) {
+        Some(later) if !later.is_next_a_stranger(header.next_offset())? => Some(&later.next),
+        Some(_) | None => None,
+    };
+    let next = match next_file {
+        // Its name is enough: it may be empty.
+        Some(file) if base > end && file.base_offset().since(end) == count => {
+            return Ok(Some(format!("the batch at offset {base} reaches into the next segment")));
+        }
+        Some(file) => sound_header(file, 0, file.file_bytes().map_err(NoBatch::Unreadable)?)?
+            .filter(|first| first.base_offset >= file.base_offset()),
+        None => sound_header(segment, behind, file_bytes)?,
+    };
+    let Some(next) = next else { return Ok(None) };
     let (next_base, next_epoch) = (next.base_offset, next.partition_leader_epoch);
     if base > end && next_base < header.next_offset() && next_base.since(end) >= count {
         return Ok(Some(format!("the batch at offset {base} reaches into the one at {next_base}")));
@@ -129,6 +162,22 @@ fn contradicted(
     let is_of_before = next_epoch < epoch && last_epoch.is_some_and(|last| next_epoch >= last);
     Ok((is_of_before && next_base == header.next_offset())
         .then(|| format!("a batch of leader epoch {next_epoch} follows one of {epoch}")))
+}
+
+/// Returns the header at `position`, if its batch is whole and has the right checksum.
+fn sound_header(
+    segment: &Segment,
+    position: u64,
+    file_bytes: u64,
+) -> Result<Option<BatchHeader>, NoBatch> {
+    if position + HEADER_BYTES as u64 > file_bytes {
+        return Ok(None);
+    }
+    let head = segment.bytes_at(position, HEADER_BYTES as u64).map_err(unreadable)?;
+    let is_sound = |it: &BatchHeader| {
+        position + it.size_bytes() as u64 <= file_bytes && segment.batch_at(position, it).is_ok()
+    };
+    Ok(BatchHeader::parse(&head).ok().filter(is_sound))
 }
 
 fn unreadable(error: ReadError) -> NoBatch {

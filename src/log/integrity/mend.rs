@@ -89,10 +89,11 @@ impl Mending {
             }]),
             false => check.findings().iter().cloned().collect(),
         };
+        // This comes first: the active segment of a busy log is never committed to its end.
+        log.close_for_mending(segment)?;
         if damaged.iter().any(|damaged| damaged.to > log.high_watermark()) {
             return Err(MendError::NotYet("not all that is corrupt is committed"));
         }
-        log.close_for_mending(segment)?;
         if segment.next_offset() > log.recovery_point() {
             return Err(MendError::NotYet("the segment is not checkpointed"));
         }
@@ -262,6 +263,8 @@ impl Mending {
         let epoch = header.partition_leader_epoch;
         match self.epochs.epoch_at(base.max(self.log_start)) {
             Some(known) if known == epoch => {}
+            // This log was copied from a replica that had compacted its first batches away.
+            None if self.epochs.entries().first().is_some_and(|first| epoch <= first.epoch) => {}
             known => return unfit(format!("leader epoch {epoch}, and not {known:?}")),
         }
         self.next = next;

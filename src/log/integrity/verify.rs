@@ -264,13 +264,7 @@ impl SegmentCheck {
         if crc != header.crc {
             return Err(format!("the checksum is {crc:08x} and should be {:08x}", header.crc));
         }
-        let (epoch, base) = (header.partition_leader_epoch, header.base_offset);
-        match self.epochs.epoch_at(base) {
-            Some(known) if known != epoch => {
-                Err(format!("leader epoch {epoch} at offset {base}, which {known} wrote"))
-            }
-            Some(_) | None => Ok(header),
-        }
+        self.epochs.contradiction(&header, self.log.log_start_offset()).map_or(Ok(header), Err)
     }
 
     /// Reads the header at `position`. Its batch must end within the segment.

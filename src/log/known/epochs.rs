@@ -174,6 +174,15 @@ impl EpochHistory {
         self.epoch_span_at(offset).map(|(epoch, _)| epoch)
     }
 
+    /// Returns what is wrong if a batch bears another epoch than the one that wrote it. Its checksum does not cover that.
+    pub(crate) fn contradiction(&self, header: &BatchHeader, log_start: Offset) -> Option<String> {
+        let (epoch, base) = (header.partition_leader_epoch, header.base_offset);
+        // The history begins at the log's start, which may lie within the batch.
+        let known = self.epoch_at(base.max(log_start.min(header.last_offset())))?;
+        (known != epoch)
+            .then(|| format!("leader epoch {epoch} at offset {base}, which {known} wrote"))
+    }
+
     /// As [`Self::epoch_at`], with the offset at which the next epoch begins.
     pub fn epoch_span_at(&self, offset: Offset) -> Option<(LeaderEpoch, Offset)> {
         let after = self.starts.partition_point(|entry| entry.start_offset <= offset);

@@ -1,7 +1,10 @@
 //! Looks up leader epochs in a log's history.
 
+use crate::error::ReadError;
 use crate::known::epochs::{EpochEnd, EpochFingerprint, EpochStart};
 use crate::partition_log::Log;
+use crate::segment::Segment;
+use ottla_record::BatchHeader;
 use ottla_types::{LeaderEpoch, Offset};
 
 impl Log {
@@ -18,6 +21,17 @@ impl Log {
     /// The leader epoch that wrote `offset`, or would write it if it is the log's end.
     pub fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
         self.epochs.read().epoch_at(offset)
+    }
+
+    /// Fails if the batch at `position` bears another epoch than the one that wrote it.
+    pub(crate) fn check_epoch(
+        &self,
+        segment: &Segment,
+        position: u64,
+        header: &BatchHeader,
+    ) -> Result<(), ReadError> {
+        let reason = self.epochs.read().contradiction(header, self.log_start_offset());
+        reason.map_or(Ok(()), |reason| Err(segment.corrupt(position, reason)))
     }
 
     /// The fingerprint of a leader epoch, if this replica has it.

@@ -31,7 +31,8 @@ impl Log {
                 if header.max_timestamp < timestamp || header.last_offset() < log_start {
                     continue;
                 }
-                let found = records_of(segment, &located)?
+                let found = self
+                    .records_of(segment, &located)?
                     .into_iter()
                     .find(|record| record.timestamp >= timestamp && record.offset >= log_start);
                 if let Some(record) = found {
@@ -63,11 +64,11 @@ impl Log {
         };
         let located = located?;
         if located.header.record_count > 0 {
-            return first_at(segment, &located, max_timestamp);
+            return self.first_at(segment, &located, max_timestamp);
         }
         // Compaction removed the records and left the batch.
         let Some((segment, located)) = self.newest_with_records()? else { return Ok(None) };
-        first_at(&segment, &located, located.header.max_timestamp)
+        self.first_at(&segment, &located, located.header.max_timestamp)
     }
 
     /// The first batch with the largest timestamp among those that have records.
@@ -86,21 +87,25 @@ impl Log {
         }
         Ok(newest)
     }
-}
 
-/// The first record of a batch whose timestamp is at least `timestamp`.
-fn first_at(
-    segment: &Segment,
-    located: &Located,
-    timestamp: TimestampMs,
-) -> Result<Option<FoundByTime>, ReadError> {
-    let records = records_of(segment, located)?.into_iter();
-    let epoch = located.header.partition_leader_epoch;
-    let found = records.into_iter().find(|record| record.timestamp >= timestamp);
-    Ok(found.map(|record| (record.timestamp, record.offset, epoch)))
-}
+    /// The first record of a batch whose timestamp is at least `timestamp`.
+    fn first_at(
+        &self,
+        segment: &Segment,
+        located: &Located,
+        timestamp: TimestampMs,
+    ) -> Result<Option<FoundByTime>, ReadError> {
+        let records = self.records_of(segment, located)?.into_iter();
+        let epoch = located.header.partition_leader_epoch;
+        let found = records.into_iter().find(|record| record.timestamp >= timestamp);
+        Ok(found.map(|record| (record.timestamp, record.offset, epoch)))
+    }
 
-fn records_of(segment: &Segment, located: &Located) -> Result<Vec<Record>, ReadError> {
-    let batch = segment.batch_at(located.position, &located.header)?;
-    batch.records().map_err(|error| segment.corrupt(located.position, error.to_string()))
+    fn records_of(&self, segment: &Segment, located: &Located) -> Result<Vec<Record>, ReadError> {
+        // The checksum covers neither the offset nor the epoch that the caller gets.
+        segment.check_next_header(located)?;
+        self.check_epoch(segment, located.position, &located.header)?;
+        let batch = segment.batch_at(located.position, &located.header)?;
+        batch.records().map_err(|error| segment.corrupt(located.position, error.to_string()))
+    }
 }

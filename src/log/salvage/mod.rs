@@ -107,7 +107,7 @@ impl Log {
         }
         let (file_bytes, mut last_epoch) = (segment.file_bytes()?, self.latest_epoch());
         while segment.size_bytes() < file_bytes {
-            match check_batch(&segment, file_bytes, last_epoch) {
+            match check_batch(&segment, file_bytes, last_epoch, None) {
                 // No checksum covers these two, and no batch follows the last one to contradict it.
                 Ok(batch)
                     if batch.header.partition_leader_epoch <= file.last_epoch
@@ -187,7 +187,7 @@ impl Log {
         drop(writer);
         while segment.size_bytes() < size_bytes {
             let Batch { header, bytes } =
-                check_batch(&segment, size_bytes, None).map_err(|it| match it {
+                check_batch(&segment, size_bytes, None, None).map_err(|it| match it {
                     NoBatch::Unreadable(error) => error,
                     NoBatch::Torn(reason) | NoBatch::Damaged(reason) => {
                         StorageError::Poisoned(reason)

@@ -448,16 +448,7 @@ impl Segment {
         // A checkpoint may be storing the previous state just now.
         self.stored_bytes.store(u64::MAX, Ordering::Release);
         self.next_offset.store(next_offset.0, Ordering::Release);
-        let mut index = self.with_index(Clone::clone);
-        let mut exact = SegmentIndex::default();
-        // A loose index does not know the largest timestamp before the cut. Damage is no reason not to cut.
-        if index.is_loose() && self.note_batches(&mut exact, 0, size_bytes).is_ok() {
-            index = exact;
-        } else {
-            let last = index.entry_below(size_bytes).map_or(0, |entry| entry.position);
-            let resume_at = index.truncate(self.checked_position(last) + 1);
-            self.note_batches(&mut index, resume_at, size_bytes)?;
-        }
+        let index = self.index_up_to(size_bytes, next_offset)?;
         // There may be as many marks as before, and the last one at another batch.
         self.stored_marks.store(0, Ordering::Release);
         if size_bytes == 0 {
@@ -465,6 +456,25 @@ impl Segment {
         }
         *self.index.write() = index;
         Ok(())
+    }
+
+    /// Returns the index of the batches in the first `size_bytes`, which end by the offset `end`.
+    pub(crate) fn index_up_to(
+        &self,
+        size_bytes: u64,
+        end: Offset,
+    ) -> Result<SegmentIndex, ReadError> {
+        let mut index = self.with_index(Clone::clone);
+        let mut exact = SegmentIndex::default();
+        // A loose index does not know the largest timestamp before the cut. Damage is no reason not to cut.
+        if index.is_loose() && self.note_batches(&mut exact, 0, size_bytes, end).is_ok() {
+            index = exact;
+        } else {
+            let last = index.entry_below(size_bytes).map_or(0, |entry| entry.position);
+            let resume_at = index.truncate(self.checked_position(last) + 1);
+            self.note_batches(&mut index, resume_at, size_bytes, end)?;
+        }
+        Ok(index)
     }
 
     /// Cuts the file to the published bytes and syncs it.

@@ -63,6 +63,13 @@ impl Segment {
         Headers { mode, ..headers }.not_before(batch.header.next_offset())
     }
 
+    /// Fails if the next header is corrupt, or shows that `batch` claims offsets which are too high.
+    pub(crate) fn check_next_header(&self, batch: &Located) -> Result<(), ReadError> {
+        let mut next = Headers::one_by_one(self, batch.end(), self.size_bytes())
+            .not_before(batch.header.next_offset());
+        next.next().transpose().map(drop)
+    }
+
     /// Iterates over the published batches, from the one that holds `offset`, or the first after
     /// it.
     pub fn headers_from(&self, offset: Offset, mode: ReadMode) -> Headers<'_> {
@@ -108,16 +115,21 @@ impl Segment {
         self.headers_at(None, mode)
     }
 
-    /// Adds the batches in `from..to` to the index.
+    /// Adds the batches in `from..to` to the index. They must end by the offset `end`.
     pub(super) fn note_batches(
         &self,
         index: &mut SegmentIndex,
         from: u64,
         to: u64,
+        end: Offset,
     ) -> Result<(), ReadError> {
         for located in Headers::new(self, from, to) {
             let located = located?;
             let header = &located.header;
+            if header.next_offset() > end {
+                let reason = format!("a batch reaches beyond offset {end}");
+                return Err(self.corrupt(located.position, reason));
+            }
             index.note(header.base_offset, located.position, header.max_timestamp);
         }
         Ok(())

@@ -216,3 +216,35 @@ fn repair_of_a_compacted_log_keeps_nothing_corrupt_that_the_checksum_does_not_co
         }
     }
 }
+
+#[test]
+fn active_segment_of_a_busy_compacted_log_is_sealed_for_its_repair() {
+    let world = World::new();
+    let (directory, log) = compacted_log(&world);
+    let begin = || {
+        log.set_high_watermark(log.log_end_offset());
+        write(&world, &log, &[("busy", Some("1"))]);
+        directory.checkpoint_blocking().unwrap();
+        let mut check = log.verify_segment(Offset::ZERO).unwrap();
+        while check.step(300) > 0 {}
+        Mending::begin(&check)
+    };
+    assert!(begin().unwrap_err().is_passing());
+    begin().unwrap();
+}
+
+#[test]
+fn copy_of_a_compacted_log_is_mended_by_a_replica_that_has_earlier_batches() {
+    let worlds = [World::new(), World::new()];
+    let [(_ours, log), (_theirs, source)] =
+        [(&worlds[0], 1), (&worlds[1], 0)].map(|(world, first)| {
+            let (directory, log) = compacted_log(world);
+            for base in first..2 {
+                log.append_as_follower(batch_at(Offset(base), EPOCH, 1), EPOCH).unwrap();
+            }
+            settle(&directory, &log);
+            (directory, log)
+        });
+    mend_from(&log, &source);
+    assert_eq!(content(&log), content(&source));
+}

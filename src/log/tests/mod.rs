@@ -20,6 +20,7 @@
 //! - `model`: random calls, failures and crashes against a model
 //! - `replacing`: one file in the place of sealed segments, with a crash at every step
 //! - `verifying`: each kind of damage at each place is found, and nothing else
+//! - `headers`: a flipped bit in the fields that no checksum covers
 //! - `mending`: a copy with what is missing, while everything around fails
 //! - `restarting`: crashes, recovery, markers
 //! - `lost_start`: where a log starts without its catalog
@@ -48,6 +49,7 @@ mod few_files;
 mod flushing;
 mod forgetting;
 mod half_mirror;
+mod headers;
 mod lost_start;
 mod mending;
 mod mirroring;

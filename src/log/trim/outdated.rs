@@ -2,11 +2,13 @@
 //! may yet turn out to be corrupt, or be lost.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
-use crate::error::StorageError;
+use crate::error::{StorageError, TruncateError};
 use crate::partition_log::{Log, OutdatedFile};
 use crate::segment::DAMAGED_SUFFIX;
+use ottla_storage::offload;
 use ottla_types::{LeaderEpoch, Offset};
 
 const OUTDATED: &str = "outdated-";
@@ -21,9 +23,24 @@ impl OutdatedFile {
 }
 
 impl Log {
-    /// Sets all segments aside, unless a longer copy of this epoch or a later one is there already. Blocks.
-    pub(crate) fn keep_outdated(&self) -> Result<(), StorageError> {
-        let end = self.log_end_offset();
+    /// Sets the whole log aside and empties it, in the place of a truncation that it cannot make. The files go when the new
+    /// copy has the same records up to `end`.
+    pub async fn empty_to_copy_again(
+        self: &Arc<Self>,
+        end: Offset,
+        reason: &'static str,
+    ) -> Result<(), TruncateError> {
+        let log = Arc::clone(self);
+        let job = move || {
+            ottla_types::reached!("log: a log is emptied, as it cannot be truncated");
+            log.keep_outdated(end)?;
+            log.begin_anew_because(log.log_start_offset(), reason)
+        };
+        offload(&*self.shared.offload, job).await.map_err(StorageError::from)?
+    }
+
+    /// Sets all segments aside as a copy up to `end`, unless a longer copy of this epoch or a later one is there already. Blocks.
+    pub(crate) fn keep_outdated(&self, end: Offset) -> Result<(), StorageError> {
         let epoch = self.epoch_at(end.plus(-1)).unwrap_or(LeaderEpoch::NONE);
         if self.writer.lock().outdated.iter().any(|it| it.end > end && it.epoch >= epoch) {
             return Ok(());

@@ -35,6 +35,9 @@ impl Log {
     /// Removes everything from `offset` on. If `offset` lies within a batch, the whole batch is
     /// removed. Epochs, producers, recovery point and high watermark follow. A cut below the local
     /// start empties the log, and keeps the remote records before `offset`.
+    ///
+    /// # Errors
+    /// [`ReadError::Corrupt`] if a corrupt header hides the place of the cut. The log is then unchanged.
     pub async fn truncate_to(self: &Arc<Self>, offset: Offset) -> Result<(), TruncateError> {
         let log = Arc::clone(self);
         offload(&*self.shared.offload, move || log.truncate_to_blocking(offset))
@@ -74,7 +77,7 @@ impl Log {
             beginning.producers = Some(self.producers_at_remote(&writer.producers, offset));
             return self.start_anew(&trimming, &mut writer, beginning);
         }
-        let cut = self.find_cut(offset, gap)?;
+        let cut = self.find_cut(offset, gap).inspect_err(|error| self.suspect(error))?;
         self.page_in_aborted(&trimming)?;
         tracing::info!(log = %self.topic_partition, from = %log_end, to = %cut.log_end, "truncating");
         self.cut(&mut writer, &cut).inspect_err(|error| self.poison_because(&error.to_string()))
@@ -98,15 +101,23 @@ impl Log {
         let (last_size_bytes, log_end) =
             match last.headers_from(offset, ReadMode::Blocking).next().transpose()? {
                 Some(located) => {
-                    let end = match (gap == Gap::Dropped).then(|| end_before(last, &located)) {
-                        // The repair of a corrupt batch needs the offsets up to here too.
-                        None | Some(Err(ReadError::Corrupt { .. })) => located.header.base_offset,
-                        Some(end) => end?,
+                    let before = match end_before(last, &located) {
+                        Err(ReadError::Corrupt { .. }) => None,
+                        end => Some(end?),
                     };
+                    if before != Some(offset) {
+                        // It may be an earlier batch with corrupt offsets. All records from there on would go.
+                        last.check_next_header(&located)?;
+                    }
+                    // The repair of a corrupt batch needs the offsets up to here too.
+                    let end = before.filter(|_| gap == Gap::Dropped);
+                    let end = end.unwrap_or(located.header.base_offset);
                     (located.position, offset.min(end.max(self.local_log_start_offset())))
                 }
                 None => (last.size_bytes(), offset),
             };
+        // A failure in the middle of the cut would take the whole directory offline.
+        last.index_up_to(last_size_bytes, log_end)?;
         Ok(Cut { kept, last_size_bytes, log_end })
     }
 

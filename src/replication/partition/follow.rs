@@ -11,7 +11,7 @@ use super::{Partition, Role};
 use crate::follower::{Cut, FetchParams, FollowerFetchResponse, FollowerState, LogView, Step};
 use crate::throttle::Side;
 use ottla_log::{
-    AppendError, CompactionBasis, EpochFingerprint, Log, RemoteStart, RemovedTombstones,
+    AppendError, CompactionBasis, EpochFingerprint, Log, ReadError, RemoteStart, RemovedTombstones,
     TruncateError,
 };
 use ottla_meters::Flow;
@@ -381,27 +381,45 @@ impl Partition {
                 let log_start = self.log().log_start_offset();
                 self.log().start_behind_remote(RemoteStart { log_start, ..state }).await
             }
-            (Cut::To(offset), None) if self.log().is_compacted_beyond(offset) => {
-                self.truncate_below_basis(offset).await
-            }
-            (Cut::To(offset), None) => self.log().truncate_to(offset).await,
+            (Cut::To(offset), None) => self.truncate_or_empty(offset).await,
             (Cut::FullyAndStartAt(offset), _) => {
                 self.log().truncate_fully_and_start_at(offset).await
             }
         }
     }
 
-    /// Compaction has removed values because of records that the leader lacks. The leader may still have those values.
-    async fn truncate_below_basis(&self, offset: Offset) -> Result<(), TruncateError> {
+    async fn truncate_or_empty(&self, offset: Offset) -> Result<(), TruncateError> {
         // A replica that may be elected keeps what it can. After an unclean election no follower is eligible.
         let may_empty = self.with_follower(|state, _| state.is_eligible) == Some(false);
+        let truncated = match self.log().is_compacted_beyond(offset) {
+            true => self.truncate_below_basis(offset, may_empty).await,
+            false => self.log().truncate_to(offset).await,
+        };
+        match truncated {
+            // A repair takes only committed records, so it may be waiting for this truncation.
+            Err(TruncateError::Read(error @ ReadError::Corrupt { .. })) if may_empty => {
+                tracing::warn!(partition = %self.topic_partition, %error, "the log cannot be truncated, so it is set aside and fetched again");
+                let reason = "a corrupt batch hides where it has diverged";
+                self.log().empty_to_copy_again(offset, reason).await
+            }
+            truncated => truncated,
+        }
+    }
+
+    /// Compaction has removed values because of records that the leader lacks. The leader may still have those values.
+    async fn truncate_below_basis(
+        &self,
+        offset: Offset,
+        may_empty: bool,
+    ) -> Result<(), TruncateError> {
         tracing::warn!(
             partition = %self.topic_partition,
             "an election has lost records, and compaction may have removed the older values of their keys. So this log is {}",
             if may_empty { "set aside and fetched again" } else { "repaired before it is read" }
         );
+        let reason = "the leader lacks records that compaction has relied on";
         match may_empty {
-            true => self.log().empty_to_copy_again().await,
+            true => self.log().empty_to_copy_again(self.log().log_end_offset(), reason).await,
             false => self.log().truncate_and_repair(offset).await,
         }
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cluster::{Cluster, eventually, orders, records, settings};
+use super::tombstones::{keyed, offsets_on, write};
 use crate::{FetchPartition, FetchSpec, FetchedPartition, Isolation, MendOutcome};
 use ottla_log::{Log, MendStep, Mending, ReplacementFile};
 use ottla_record::{HEADER_BYTES, batches};
@@ -443,4 +444,33 @@ fn thin(log: &Arc<Log>, base: Offset) {
     let last = batches(&slice.records).last().unwrap().unwrap();
     new.append(&last.bytes, &last.header).unwrap();
     log.replace_segments(&[Arc::clone(old)], new).unwrap();
+}
+
+#[tokio::test]
+async fn follower_whose_corrupt_tail_hides_where_it_has_diverged_copies_the_log_again() {
+    let mut cluster = Cluster::start(3, settings(1)).await;
+    cluster.create("orders", &[1, 2]);
+    cluster.until_leading(1).await;
+    write(&cluster, "kept", Some(b"1"));
+    cluster.until_same(&[1, 2]).await;
+    cluster.kill(2).await;
+    let (old, position) = (cluster.log_on(1), cluster.log_on(1).size_bytes());
+    // Node 2 is still in the ISR, so this is not committed, and no repair may touch it.
+    write(&cluster, "diverged", Some(b"1"));
+    rot(&cluster, 1, Offset::ZERO, position as usize + 16);
+    cluster.change(Some(2), &[2]);
+    cluster.run(2).await;
+    cluster.publish();
+    eventually("node 1 to be in sync", || cluster.isr().len() == 2).await;
+    assert_eq!((offsets_on(&cluster, 1), old.size_bytes()), (vec![0], position));
+
+    let is_aside = || {
+        let files = cluster.machine(1).disk.list(old.path()).unwrap();
+        files.iter().any(|file| file.name.contains("outdated"))
+    };
+    assert!(is_aside());
+    cluster.orders_on(2).produce(keyed("later", Some(b"1")), 1).unwrap();
+    cluster.until_same(&[1, 2]).await;
+    cluster.node(1).directory.checkpoint_blocking().unwrap();
+    eventually("the old copy to go", || !is_aside()).await;
 }
