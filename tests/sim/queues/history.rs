@@ -177,6 +177,8 @@ pub struct Contents {
     pub keys: BTreeMap<Offset, Bytes>,
     /// Those of them that have a delay.
     pub due: BTreeMap<Offset, TimestampMs>,
+    /// Those of them whose delay was over by their own timestamp.
+    pub overdue: BTreeSet<Offset>,
 }
 
 /// The group's configuration.

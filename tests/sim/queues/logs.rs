@@ -78,6 +78,9 @@ impl Archive {
             let value = record.value.as_deref().and_then(recorder::read);
             contents.records.insert(*offset, value.ok_or("a record that nobody wrote")?);
             contents.due.extend(due(record).map(|due| (*offset, due)));
+            contents
+                .overdue
+                .extend(due(record).filter(|due| *due <= record.timestamp).map(|_| offset));
             contents.keys.extend(record.key.clone().map(|key| (*offset, key)));
         }
         Ok(contents)

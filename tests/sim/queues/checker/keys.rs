@@ -3,6 +3,9 @@
 //! A record has its place in the order of its key once it is delivered. Before that, it is ahead of a later
 //! record if its delay ends no later. It is ahead of an earlier one only if it was taken up while that one
 //! still slept.
+//!
+//! A record that was written with a time in the past is due at once, and stays due. If the leader's clock goes
+//! back, it may pass one that waits again, as an undelayed record does.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,6 +24,8 @@ struct Course<'a> {
     due: Option<TimestampMs>,
     /// True if it may have been woken. That gives it another due time.
     is_woken: bool,
+    /// True if it was overdue when it was written, and a leader's clock may have gone back.
+    may_pass_as_undelayed: bool,
     /// No leader's clock had passed this time when it was durably out of the window.
     taken_up_by_ms: i64,
     deliveries: &'a [Acquired<'a>],
@@ -94,10 +99,14 @@ impl<'a> Course<'a> {
         let settling = acknowledgements.filter(|it| it.settles() && it.outcome != Outcome::Failed);
         let settled = settling.map(|it| it.exchange.invoked);
         let ends = settled.chain(altered(Change::Cancel).map(|it| it.invoked));
+        let mut reigns = history.reigns.iter().filter(|it| it.partition == record.partition);
+        let is_overdue = history.contents[&record.partition].overdue.contains(&record.offset);
         Course {
             record,
             due: history.due(record),
             is_woken: altered(Change::Wake).next().is_some(),
+            may_pass_as_undelayed: is_overdue
+                && reigns.any(|it| it.ahead_ms.least < it.ahead_ms.most),
             taken_up_by_ms: i64::MAX,
             deliveries: trail.map_or(&[][..], |trail| &trail.deliveries),
             earliest_end: ends.min().unwrap_or(Duration::MAX),
@@ -108,6 +117,7 @@ impl<'a> Course<'a> {
     fn is_ahead_of(&self, other: &Course<'_>) -> bool {
         match (self.due, other.due) {
             (None, _) => self.record < other.record,
+            (Some(_), _) if other.may_pass_as_undelayed => false,
             (Some(due), Some(others)) if !self.is_woken && !other.is_woken => {
                 (due, self.record) < (others, other.record)
                     && (self.record < other.record || self.taken_up_by_ms < others.0)

@@ -10,6 +10,7 @@
 //! - a last word: `lost`, `hangs`, an error, or `x2` for a delivery count
 //! - `reset 300 1`, `letter 0 2` with its delivery count, `calm 300`, `short` faults, `committed`, `deleted 1`
 //! - `due 0 500`: the record has a delay until 500 ms; `backoff`: of 300 ms; `later`: none the first time
+//! - `overdue 1`: the record's delay was over when it was written
 //! - `clock 1 -50 200`: the least and the most by which the clock of n1 was ahead
 //! - `wake 300 0`, `cancel 300 all`, on n1, with a last word: `lost`, or `nothing` if no sleeper was changed
 
@@ -178,6 +179,23 @@ const STORIES_OF_A_KEY: &[(&str, &[Anomaly])] = &[
          c3 800 gets 1; c3 900 accepts 1",
         &[Overtaken],
     ),
+    // One that was overdue from the start passes a delayed one, but only if the clock goes back.
+    (
+        "due 0 40; due 1 50; overdue 1; clock 1 -900 0; a1 100 gets 1; a1 200 accepts 1; b2 300 gets 0; letter 0 2",
+        &[],
+    ),
+    (
+        "due 0 40; due 1 50; overdue 1; a1 100 gets 1; a1 200 accepts 1; b2 300 gets 0; letter 0 2",
+        &[Overtaken],
+    ),
+    (
+        "due 0 40; due 1 50; clock 1 -900 0; a1 100 gets 1; a1 200 accepts 1; b2 300 gets 0; letter 0 2",
+        &[Overtaken],
+    ),
+    (
+        "due 1 50; overdue 1; clock 1 -900 0; a1 100 gets 1; a1 200 accepts 1; b2 300 gets 0; letter 0 2",
+        &[Overtaken],
+    ),
     // A reset begins anew.
     ("reset 50 1; a1 100 gets 1; a1 200 accepts 1", &[]),
 ];
@@ -244,6 +262,9 @@ fn history(story: &str) -> History {
             ["due", offset, at] => {
                 let due = &mut history.contents.get_mut(&0).unwrap().due;
                 due.insert(record(offset).offset, TimestampMs(wall_ms(ms(at))));
+            }
+            ["overdue", offset] => {
+                history.contents.get_mut(&0).unwrap().overdue.insert(record(offset).offset);
             }
             ["clock", node, least, most] => {
                 let (least, most) = (least.parse().unwrap(), most.parse().unwrap());
