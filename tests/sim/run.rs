@@ -303,6 +303,7 @@ impl Run<'_> {
         if let Some(tiers) = &self.tiers {
             tiers.add_remote_records(&mut history)?;
         }
+        self.invariants.add_missed_records(&mut history, &self.around.recorder);
         let report = checker::check(&history);
         if !report.failures().is_empty() {
             return Err(report.explain(&history, |process| self.around.recorder.name(process)));

@@ -197,11 +197,19 @@ pub struct History {
     pub operations: Vec<Operation>,
     pub final_reads: BTreeMap<Log, FinalRead>,
     pub concessions: BTreeMap<Log, Concessions>,
+    /// By the start offset of each leader epoch: the end of the records that were deleted before its leader could fetch them.
+    pub missed: BTreeMap<Log, BTreeMap<Offset, Offset>>,
 }
 
 impl History {
     pub fn concessions(&self, log: Log) -> Concessions {
         self.concessions.get(&log).copied().unwrap_or_default()
+    }
+
+    /// True if the record at `earlier` was deleted before the leader that wrote `later` could fetch it.
+    pub fn was_missed(&self, log: Log, earlier: Offset, later: Offset) -> bool {
+        let leader = self.missed.get(&log).and_then(|epochs| epochs.range(..=later).next_back());
+        leader.is_some_and(|(_, missed_end)| earlier < *missed_end)
     }
 
     /// Returns the sends, each with its place among the operations.

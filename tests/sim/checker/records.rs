@@ -84,10 +84,12 @@ fn duplicate(
     let idempotent = evidence.sender(log, value).is_some_and(|(_, _, send)| {
         send.producer.is_some() && evidence.resent.binary_search(&value).is_err()
     });
+    let was_missed =
+        strong.windows(2).all(|it| history.was_missed(log, it[0].offset, it[1].offset));
     let (shown, allowed) = match strong.len() {
         0 | 1 => (&all, Some(Allowed::Acks)),
         _ if !idempotent => (&strong, Some(Allowed::NotIdempotent)),
-        _ => (&strong, history.excuse(log, None)),
+        _ => (&strong, history.excuse(log, was_missed.then_some(Allowed::DeletedBeforeRetry))),
     };
     report.add(Anomaly::Duplicate, allowed, &operations(shown), || {
         let offsets: Vec<String> = shown.iter().map(|one| one.offset.to_string()).collect();

@@ -60,6 +60,8 @@ pub enum Allowed {
     Acks,
     /// Nothing distinguishes a retry from another record.
     NotIdempotent,
+    /// The first copy was deleted before the leader that took the retry could fetch it.
+    DeletedBeforeRetry,
     /// The log was allowed to lose acknowledged records.
     MayLose,
     /// A group rebalanced in between.

@@ -12,6 +12,7 @@ use ottla_record::batches;
 use ottla_replication::{Isolation, ListOffset, ListOffsetCaller, Partition};
 use ottla_types::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition};
 
+use super::late_replicas::LateReplicas;
 use super::responses::ClientResponse;
 use super::writers::{Writers, Written};
 use crate::workload::table::TABLE;
@@ -70,6 +71,7 @@ pub struct History {
     /// The time since which a leader's records below that offset are not committed, and its leader epoch.
     stuck: Option<(Duration, LeaderEpoch, Offset)>,
     writers: Writers,
+    pub(super) late: LateReplicas,
     /// The end of the batches that come from another cluster, if the topic is mirrored or was. Their producers
     /// are not this cluster's.
     mirrored_end: Option<Offset>,
@@ -172,6 +174,7 @@ impl History {
             waiting: None,
             stuck: None,
             writers: Writers::default(),
+            late: LateReplicas::default(),
             mirrored_end: None,
             reign_seen: (0, Offset::ZERO),
             compacted_to: Offset::ZERO,
@@ -258,12 +261,16 @@ impl History {
         if !ends.are_ordered() {
             return Err(format!("is not in order: {ends:?}"));
         }
+        self.late.has(node, ends.start, ends.end);
         let news = match led_epoch {
             Some(led_epoch) => self.leads(node, partition, led_epoch, ends.high_watermark)?,
             None => None,
         };
         if news.is_some() {
             self.reign_seen = (moment.step, ends.end);
+            if led_epoch.as_ref() == self.leaders_by_epoch.keys().last() {
+                self.late.leads(node, log.epochs().last().map_or(ends.end, |it| it.start_offset));
+            }
         }
         if is_cut && !log.is_poisoned() {
             self.writers.are_known_to(&log)?;

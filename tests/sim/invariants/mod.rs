@@ -6,6 +6,7 @@
 //! - [`metadata`]: the images of all nodes agree, and each may follow the one before
 //! - [`history`]: the committed records of each partition, and the replicas that must have them
 //! - [`writers`]: the producers of those records
+//! - [`late_replicas`]: the leaders that never saw some of those producers
 //! - [`full_disk`]: replicas without room leave the ISRs
 //! - [`fencings`]: no live broker is fenced
 //! - [`successor`]: another controller takes over from one to which nobody can connect
@@ -15,6 +16,7 @@
 mod fencings;
 mod full_disk;
 mod history;
+mod late_replicas;
 mod metadata;
 mod processes;
 pub mod responses;
@@ -30,7 +32,9 @@ use ottla_broker::Server;
 use ottla_metadata::Image;
 use ottla_types::{BrokerEpoch, NodeId, PartitionId, TopicId};
 
+use crate::checker;
 use crate::options::Options;
+use crate::workload::recorder::Recorder;
 use crate::world::machine::Machine;
 use fencings::Fencings;
 use full_disk::FullDisk;
@@ -112,6 +116,13 @@ impl Invariants {
     /// Returns what was seen of a partition.
     pub fn history(&self, key: PartitionKey) -> Option<&History> {
         self.histories.get(&key)
+    }
+
+    /// Tells the checker which deleted records each leader has missed.
+    pub fn add_missed_records(&self, history: &mut checker::history::History, recorder: &Recorder) {
+        for ((topic, index), seen) in &self.histories {
+            history.missed.insert(recorder.log(topic.0, index.0), seen.late.missed().clone());
+        }
     }
 
     /// Checks all nodes. Returns the changes since the last look, by machine, for the timeline.

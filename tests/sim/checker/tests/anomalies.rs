@@ -394,6 +394,20 @@ fn checker_detects_reads_of_aborted_and_uncommitted_records() {
 }
 
 #[test]
+fn retry_may_be_written_again_only_by_a_leader_that_missed_the_first_copy() {
+    for (leaders, allowed) in [
+        ("missed 4 9", Some(Allowed::DeletedBeforeRetry)),
+        ("missed 3 9", None),
+        ("missed 4 10", None),
+        ("missed 4 5\n missed 0 8", None),
+        ("missed 4 9 log=1", None),
+    ] {
+        let text = format!("p1 send 7 idempotent -> 9\n c1 poll 3: 3=7\n {leaders}");
+        assert_eq!(found(&text), [(Duplicate, allowed)], "{leaders}");
+    }
+}
+
+#[test]
 fn allowed_anomalies_are_reported_but_do_not_fail() {
     each_allowed(&[
         (

@@ -15,6 +15,7 @@
 //! a1 create orders -> done       or nothing, failed, unknown; `delete`
 //! a1 list: orders payments       `list-lagging` if a broker answers by itself
 //! final 0: 3=7                   the final contents from offset 0 on; log=1
+//! missed 5 9                     the leader from offset 9 on never had the records before 5
 //! compacted                      `may-lose`
 //! ```
 //!
@@ -49,6 +50,10 @@ pub fn story(text: &str) -> History {
                 let start = Offset(words.plain[1].parse().unwrap());
                 let read = FinalRead { start, records: words.records() };
                 history.final_reads.insert(words.log(), read);
+            }
+            "missed" => {
+                let [end, from] = [1, 2].map(|at| Offset(words.plain[at].parse().unwrap()));
+                history.missed.entry(words.log()).or_default().insert(from, end);
             }
             "compacted" => history.concessions.entry(words.log()).or_default().compacted = true,
             "may-lose" => history.concessions.entry(words.log()).or_default().may_lose = true,
