@@ -49,7 +49,10 @@ try() {
   [ "$ended" != 0 ] || return 0
   failed=$(printf '%s\n' "$said" | sed -n 's/^seed \([0-9]*\): .* operations: \(.*\)/\1 \2/p' \
     | grep -v ' ok$' | sort -n | head -1) || true
-  echo "${failed:-$2 the simulation itself ended: $(printf '%s\n' "$said" | tail -1)}"
+  # A run that loops ends the whole process, and the last line names its seed.
+  local last=${said##*$'\n'} seed=$2
+  if [[ $last =~ --seed\ ([0-9]+) ]]; then seed=${BASH_REMATCH[1]}; fi
+  echo "${failed:-$seed the simulation itself ended: $last}"
 }
 
 for name in "${names[@]}"; do
