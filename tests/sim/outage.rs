@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_log::Log;
 use ottla_metadata::{Image, Partition};
 use ottla_protocol::messages::create_topics::{CreatableReplicaAssignment, CreatableTopic};
 use ottla_types::{NodeId, TopicPartition};
@@ -82,7 +83,7 @@ impl Outage {
             let is_probed = name.topic.as_str() == PROBE
                 || (name.topic.as_str() == TOPIC && index.0 < self.around.plan.partitions);
             let awaits_follower = lacks_object_list
-                && name.topic.as_str() == TOPIC
+                && logs(machines, &name).any(|log| log.config().remote.is_enabled)
                 && partition.leader.is_some()
                 && partition.isr.len() < min_isr;
             if awaits_follower || self.is_needed(&image, partition, min_isr) {
@@ -112,9 +113,12 @@ fn is_available(partition: &Partition, min_isr: usize) -> bool {
 
 /// Returns the highest `min.insync.replicas` that a replica knows, but at most the replication factor.
 fn min_isr(machines: &[Arc<Machine>], name: &TopicPartition, partition: &Partition) -> usize {
-    let replica = |machine: &Arc<Machine>| machine.server()?.replicas()?.partition(name).ok();
-    let known = machines.iter().filter_map(replica).map(|it| it.log().config().min_isr);
+    let known = logs(machines, name).map(|log| log.config().min_isr);
     known.max().unwrap_or(1).min(partition.factor())
+}
+
+fn logs(machines: &[Arc<Machine>], name: &TopicPartition) -> impl Iterator<Item = Arc<Log>> {
+    machines.iter().filter_map(|it| Some(it.server()?.replicas()?.partition(name).ok()?.log()))
 }
 
 async fn probe(
