@@ -129,7 +129,10 @@ fn by_kind<'a>(test: &str, failures: impl Iterator<Item = (u64, &'a str)>) -> St
 }
 
 fn command(test: &str, seed: u64) -> String {
-    format!("./scripts/sim.sh --test {test} --seed {seed}")
+    let modes = [("OTTLA_SIM_EVERY_STEP", " --every-step"), ("OTTLA_SIM_TWICE", " --twice")];
+    let set = modes.into_iter().filter(|(variable, _)| std::env::var_os(variable).is_some());
+    let flags: String = set.map(|(_, flag)| flag).collect();
+    format!("./scripts/sim.sh --test {test} --seed {seed}{flags}")
 }
 
 #[test]
