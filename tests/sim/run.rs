@@ -337,11 +337,12 @@ impl Run<'_> {
 
     fn look_for_leaks(&mut self) -> Result<(), String> {
         (self.queue, self.application) = (None, None);
-        for client in
-            self.around.clients.iter().filter(|it| !clients::MACHINES.contains(&it.as_str()))
-        {
+        for client in &self.around.clients {
             self.around.links.set_power(client, Power::Off);
-            self.around.trace.quietly(|| self.sim.crash(client.as_str()));
+            // Those have ended, but brokers may still have connections that were dropped earlier.
+            if !clients::MACHINES.contains(&client.as_str()) {
+                self.around.trace.quietly(|| self.sim.crash(client.as_str()));
+            }
         }
         let leaks = Leaks::start(&mut self.sim, &self.machines, &self.around);
         while !leaks.are_gone(&self.machines, self.tiers.as_ref())? {

@@ -49,6 +49,8 @@ pub enum Kind {
     Stalled(Stall),
     /// Every connection between the two ends, and the data under way on it.
     Reset(String, String),
+    /// The clients on that machine lose their connections, and no broker is told.
+    Vanished(String),
     /// Messages between the two arrive only at the end of the fault.
     Delayed(String, String),
     /// Each message between the two takes up to so many milliseconds, as over a long distance.
@@ -109,6 +111,9 @@ impl Kind {
                 Kind::Dns(id, faults[below(4)].clone())
             }
             Family::Reset => Kind::Reset(machine.name.clone(), other()),
+            Family::Vanish => {
+                Kind::Vanished(around.clients[below(around.clients.len() as u64)].clone())
+            }
             Family::Delay => Kind::Delayed(machine.name.clone(), other()),
             Family::Distance => Kind::Far(machine.name.clone(), other(), [20, 60, 150][below(3)]),
             Family::Stall => {
@@ -175,7 +180,7 @@ impl Kind {
             | Kind::Stalled(_) => 4_000,
             Kind::Cut(..) | Kind::Walled(..) | Kind::Paused(_) | Kind::Far(..) => 5_000,
             Kind::Delayed(..) => 600,
-            Kind::Reset(..) | Kind::FailedSync(..) | Kind::Rotten(..) => 1,
+            Kind::Reset(..) | Kind::Vanished(_) | Kind::FailedSync(..) | Kind::Rotten(..) => 1,
             Kind::WallClock(..) | Kind::Drift(..) | Kind::Dns(..) => 6_000,
         }
     }

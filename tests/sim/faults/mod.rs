@@ -31,6 +31,7 @@ use turmoil::Sim;
 use crate::ending;
 use crate::options::Options;
 use crate::run::LATENCY;
+use crate::tiering::plan::DISKS_FULL;
 use crate::workload::{Surroundings, TOPIC};
 use crate::world::machine::Machine;
 use crate::world::network::Power;
@@ -123,7 +124,7 @@ impl Faults {
         let late = options.joins_late().map(|late| ((JOINS, 0), Kind::Killed(late)));
         Faults {
             enabled: options.faults && options.quorum_outage.is_none_or(|it| it.has_other_faults),
-            planned: quorum_outages::plan(options),
+            planned: planned(options),
             steady: options.steady,
             deposes: options.queue.is_some_and(|queue| queue.deposes),
             strands: options.plan.is_unclean(),
@@ -514,6 +515,7 @@ impl Faults {
             }
             Kind::Stalled(stall) => around.links.stall(stall.clone()),
             Kind::Reset(a, b) => around.links.reset(a, b),
+            Kind::Vanished(client) => around.links.drop_connections(client),
             Kind::Delayed(a, b) => sim.hold(a.as_str(), b.as_str()),
             Kind::Far(a, b, most_ms) => {
                 let longest = Duration::from_millis(*most_ms);
@@ -601,9 +603,17 @@ impl Faults {
             Kind::Drift(id, _) => {
                 on(id).into_iter().for_each(|machine| machine.set_drift(0));
             }
-            Kind::Reset(..) | Kind::FailedSync(..) | Kind::Rotten(..) => {}
+            Kind::Reset(..) | Kind::Vanished(_) | Kind::FailedSync(..) | Kind::Rotten(..) => {}
         }
     }
+}
+
+/// Returns the faults that come at fixed times. A run with a quorum outage has no tiered topic.
+fn planned(options: &Options) -> Vec<quorum_outages::Planned> {
+    if options.plan.tiering.is_some_and(|tiering| tiering.fills_disks()) {
+        return (1..=options.nodes).map(|id| (DISKS_FULL, Kind::FullDisk(id))).collect();
+    }
+    quorum_outages::plan(options)
 }
 
 fn active_controller(machines: &[Arc<Machine>]) -> Option<&Arc<Machine>> {

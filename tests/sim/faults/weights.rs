@@ -15,6 +15,7 @@ pub enum Family {
     NoQuorum,
     Dns,
     Reset,
+    Vanish,
     Delay,
     Distance,
     Stall,
@@ -30,7 +31,7 @@ pub enum Family {
     Drift,
 }
 
-const USUAL: [(Family, u64); 24] = [
+const USUAL: [(Family, u64); 25] = [
     (Family::Kill, 8),
     (Family::KillWithin, 8),
     (Family::Power, 4),
@@ -42,6 +43,7 @@ const USUAL: [(Family, u64); 24] = [
     (Family::NoQuorum, 2),
     (Family::Dns, 4),
     (Family::Reset, 4),
+    (Family::Vanish, 0),
     (Family::Delay, 8),
     (Family::Distance, 8),
     (Family::Stall, 20),
@@ -59,11 +61,11 @@ const USUAL: [(Family, u64); 24] = [
 
 /// The families that come at all, with their weights.
 #[derive(Debug, Clone)]
-pub struct Weights(Vec<(Family, u64)>);
+pub struct Weights<F = Family>(Vec<(F, u64)>);
 
 impl Weights {
     pub fn usual() -> Weights {
-        Weights(USUAL.into_iter().filter(|(_, weight)| *weight > 0).collect())
+        Weights::of(&USUAL)
     }
 
     /// Only faults that no process ends with. A restart would mend much.
@@ -104,21 +106,31 @@ impl Weights {
         Weights(vec![(Family::Rot, 8), (Family::KillWithin, 1), (Family::Reset, 3)])
     }
 
-    /// Leaves out most families or few. A run with few reaches states that the others would prevent.
     pub fn drawn(random: &dyn Random) -> Weights {
-        let tenths = 1 + random.below(9);
-        let chosen = USUAL.into_iter().filter(|_| random.below(10) < tenths);
-        let weights: Vec<_> = chosen.map(|(family, _)| (family, 1 << random.below(5))).collect();
-        if weights.is_empty() { Weights::usual() } else { Weights(weights) }
+        Weights::drawn_from(&USUAL, random)
+    }
+}
+
+impl<F: Copy + PartialEq> Weights<F> {
+    pub fn of(usual: &[(F, u64)]) -> Self {
+        Weights(usual.iter().copied().filter(|(_, weight)| *weight > 0).collect())
     }
 
-    pub fn has(&self, family: Family) -> bool {
+    /// Leaves out most families or few. A run with few reaches states that the others would prevent.
+    pub fn drawn_from(usual: &[(F, u64)], random: &dyn Random) -> Self {
+        let tenths = 1 + random.below(9);
+        let chosen = usual.iter().filter(|_| random.below(10) < tenths);
+        let weights: Vec<_> = chosen.map(|(family, _)| (*family, 1 << random.below(5))).collect();
+        if weights.is_empty() { Weights::of(usual) } else { Weights(weights) }
+    }
+
+    pub fn has(&self, family: F) -> bool {
         self.0.iter().any(|(known, _)| *known == family)
     }
 
-    pub fn draw(&self, random: &dyn Random) -> Family {
+    pub fn draw(&self, random: &dyn Random) -> F {
         let mut lot = random.below(self.0.iter().map(|(_, weight)| weight).sum());
-        let is_drawn = |(_, weight): &&(Family, u64)| {
+        let is_drawn = |(_, weight): &&(F, u64)| {
             let is_drawn = lot < *weight;
             lot = lot.saturating_sub(*weight);
             is_drawn

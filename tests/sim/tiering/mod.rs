@@ -46,7 +46,7 @@ use crate::invariants::Invariants;
 use crate::workload::{Surroundings, TOPIC};
 use crate::world::copies::is_copy;
 use crate::world::machine::Machine;
-use plan::{Retention, TieringPlan};
+use plan::{Retention, STORE_AWAY, TieringPlan};
 use scene::{Leader, Observed, REMOTE_READS, RESTORES, Scene, UPLOADS};
 use segments::{Seen, Segments};
 use store::{Request, Store};
@@ -72,6 +72,8 @@ pub struct Tiers {
     lines_read: usize,
     /// The node that is yet to get another store.
     strays: Option<i32>,
+    /// The time for which the store is yet to be away.
+    outage: Option<Range<Duration>>,
     /// In a run with another store, the offsets that each replica had on its disk at the last look.
     local: BTreeMap<(i32, TopicIdPartition), (Weak<Partition>, Range<Offset>)>,
 }
@@ -103,12 +105,16 @@ impl Tiers {
             latest: around.timestamp(),
             lines_read: 0,
             strays: plan.strayed(),
+            outage: plan.fills_disks().then_some(STORE_AWAY),
             local: BTreeMap::new(),
         }
     }
 
     /// Begins and ends the store's faults.
     pub fn act(&mut self) {
+        if let Some(outage) = self.outage.take_if(|it| self.around.trace.now() >= it.start) {
+            self.store.go_away(outage.end);
+        }
         self.store.act();
         if let Some(node) = self.strays.take_if(|_| self.around.trace.now() >= STRAYS) {
             self.store.lead_astray(Some(node));

@@ -1,9 +1,16 @@
 //! The tiered topic of a run, drawn from its seed.
 
+use std::ops::Range;
+use std::time::Duration;
+
 use ottla_types::Random;
 use ottla_types::random::{SeededRandom, mix};
 
 use crate::mirror::plan::pick;
+
+/// The times of [`Mistake::IgnoredOutage`]. The disks stay full for a while after the store is back.
+pub const STORE_AWAY: Range<Duration> = Duration::from_secs(2)..Duration::from_secs(5);
+pub const DISKS_FULL: Range<Duration> = Duration::from_millis(3_500)..Duration::from_millis(6_500);
 
 /// The limit at which records leave both tiers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,6 +27,8 @@ pub enum Mistake {
     Clone,
     /// That node has another store.
     OtherStore(i32),
+    /// The store is away until all disks are full.
+    IgnoredOutage,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -55,6 +64,7 @@ impl TieringPlan {
             mistake: match random.below(8) {
                 0 => Some(Mistake::Clone),
                 1 => Some(Mistake::OtherStore(pick(random, &[1, 2, 3]))),
+                2 => Some(Mistake::IgnoredOutage),
                 _ => None,
             },
         }
@@ -62,6 +72,10 @@ impl TieringPlan {
 
     pub fn is_cloned(&self) -> bool {
         self.mistake == Some(Mistake::Clone)
+    }
+
+    pub fn fills_disks(&self) -> bool {
+        self.mistake == Some(Mistake::IgnoredOutage)
     }
 
     /// Returns the node that has another store for a while.

@@ -16,6 +16,7 @@ use ottla_types::remote::{ObjectKey, RemoteSegmentId};
 use ottla_types::{Offset, TopicIdPartition};
 use parking_lot::Mutex;
 
+use crate::faults::Weights;
 use crate::mirror::plan::pick;
 use crate::workload::Surroundings;
 use crate::world::copies::is_copy;
@@ -29,6 +30,25 @@ const LATEST: Duration = Duration::from_millis(2_500);
 
 /// The pause before a request of a paused process looks again whether it may go on.
 const LOOK_AGAIN: Duration = Duration::from_millis(5);
+
+/// The families of the store's faults.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Family {
+    None,
+    AllRarely,
+    OneOften,
+    Silence,
+    Refusal,
+}
+
+/// Who meets a silent store waits for many seconds.
+const USUAL: [(Family, u64); 5] = [
+    (Family::None, 20),
+    (Family::AllRarely, 16),
+    (Family::OneOften, 20),
+    (Family::Silence, 1),
+    (Family::Refusal, 7),
+];
 
 /// A request that the checks have to see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,6 +76,7 @@ pub struct Store {
     shared: Arc<Shared>,
     around: Surroundings,
     random: Arc<dyn Random>,
+    weights: Weights<Family>,
     /// The time of the next change of its faults.
     next: Duration,
 }
@@ -82,7 +103,12 @@ impl Store {
             foreign: Mutex::default(),
         });
         let (around, random) = (around.clone(), around.random("store"));
-        let store = Store { shared, around, random, next: Duration::from_millis(1_500) };
+        let weights = match random.below(2) {
+            0 => Weights::of(&USUAL),
+            _ => Weights::drawn_from(&USUAL, &*random),
+        };
+        around.trace.note("store", format_args!("{weights:?}"));
+        let store = Store { shared, around, random, weights, next: Duration::from_millis(1_500) };
         machines.iter().for_each(|machine| store.connect(machine));
         store.set(StoreCondition::Working, Vec::new());
         store
@@ -155,16 +181,21 @@ impl Store {
         if now < self.next {
             return;
         }
-        let (condition, faults, longest_ms) = match random.below(16) {
-            0..5 => (Working, Vec::new(), 1_500),
-            5..9 => (Working, StoreFault::ALL.map(|fault| (fault, 25)).into(), 1_500),
-            9..14 => (Working, vec![(pick(random, &StoreFault::ALL), 400)], 800),
-            // Who meets a silent store waits for many seconds.
-            14 if random.below(4) == 0 => (Silent, Vec::new(), 50),
-            _ => (pick(random, &[Busy, Full, Gone, ReadOnly]), Vec::new(), 1_000),
+        let (condition, faults, longest_ms) = match self.weights.draw(random) {
+            Family::None => (Working, Vec::new(), 1_500),
+            Family::AllRarely => (Working, StoreFault::ALL.map(|fault| (fault, 25)).into(), 1_500),
+            Family::OneOften => (Working, vec![(pick(random, &StoreFault::ALL), 400)], 800),
+            Family::Silence => (Silent, Vec::new(), 50),
+            Family::Refusal => (pick(random, &[Busy, Full, Gone, ReadOnly]), Vec::new(), 1_000),
         };
         self.next = now + Duration::from_millis(20 + random.below(longest_ms));
         self.set(condition, faults);
+    }
+
+    /// Refuses all requests until that time.
+    pub fn go_away(&mut self, until: Duration) {
+        self.next = until;
+        self.set(StoreCondition::Gone, Vec::new());
     }
 
     /// Ends the faults. Requests that are late take effect.

@@ -159,6 +159,11 @@ impl Links {
         self.change(|state| *state.resets.entry(sorted(a, b)).or_default() += 1);
     }
 
+    /// Ends a machine's connections on its side alone, as a power failure does. Its process goes on.
+    pub fn drop_connections(&self, machine: &str) {
+        self.change(|state| *state.outages.entry(machine.to_owned()).or_default() += 1);
+    }
+
     /// Sets the state of a machine. If its process does not run, its connections are gone: the
     /// others are told of a death, but not of a power failure. Not to be called within the
     /// simulation.
@@ -312,6 +317,7 @@ impl SimNetwork {
             there: there.to_owned(),
             links: Arc::clone(&self.links),
             outages: state.outages_of(there),
+            own_outages: state.outages_of(&self.here),
             deaths: state.deaths_of(there),
             resets: state.resets_of(&pair),
             is_torn: false,
@@ -430,6 +436,7 @@ struct Plug {
     pair: (String, String),
     links: Arc<Links>,
     outages: u64,
+    own_outages: u64,
     deaths: u64,
     resets: u64,
     /// The last bytes before the reset have been read.
@@ -458,7 +465,9 @@ impl Plug {
         if state.is_still(&self.end.here) {
             return Standing::Still;
         }
-        if state.resets_of(&self.pair) != self.resets {
+        if state.resets_of(&self.pair) != self.resets
+            || state.outages_of(&self.end.here) != self.own_outages
+        {
             return Standing::Reset;
         }
         let (from, to) = (&self.there, &self.end.here);
