@@ -107,10 +107,8 @@ fn follows(before: &Image, after: &Image, unclean_topic: Option<&str>) -> Result
                 topic.name
             ));
         }
-        // One entry may elect a leader, and then fence a broker that had reported its log.
-        let deciding = if to == from.plus(1) { [before, after] } else { [after, after] };
         let is_first = before.awaits_first_leader(topic.id, index);
-        follows_in(old, new, deciding, is_first, unclean_topic == Some(topic.name.as_str()))
+        follows_in(old, new, [before, after], is_first, unclean_topic == Some(topic.name.as_str()))
             .map_err(|what| {
                 format!("{}-{index}: {what}: {old:?} at {from}, {new:?} at {to}", topic.name)
             })?;
@@ -131,7 +129,7 @@ fn follows(before: &Image, after: &Image, unclean_topic: Option<&str>) -> Result
 fn follows_in(
     old: &Partition,
     new: &Partition,
-    deciding: [&Image; 2],
+    images: [&Image; 2],
     is_first: bool,
     allows_unclean: bool,
 ) -> Result<(), &'static str> {
@@ -162,8 +160,9 @@ fn follows_in(
     if !old.is_lost() || new.recovery != recovery {
         return Err("its leader was neither in sync nor eligible");
     }
+    // A broker may be fenced after it has reported its log: in the same entry, or in one that is applied with it.
     let is_away = |node: &NodeId| {
-        deciding.iter().all(|image| image.broker(*node).is_some_and(|broker| !broker.is_active()))
+        images.iter().all(|image| image.broker(*node).is_some_and(|broker| !broker.is_active()))
     };
     if old.last_known_elr.iter().any(is_away) {
         return Err("its leader was elected before all its last members were back");
