@@ -508,7 +508,7 @@ impl History {
     pub fn check(
         &self,
         response: &ClientResponse,
-        machine: Option<&str>,
+        machine: &str,
         flushed: bool,
         step: u64,
     ) -> Result<(), String> {
@@ -516,7 +516,7 @@ impl History {
         // What the leader before has told may come shortly after the first look at its successor, or be read much later.
         let (seen, inherited) = self.reign_seen;
         let before = self.leaders_by_epoch.values().rev().nth(1);
-        let is_late = machine.zip(before).is_some_and(|(it, (node, _))| it == format!("n{node}"));
+        let is_late = before.is_some_and(|(node, _)| machine == format!("n{node}"));
         let is_old = (step <= seen + ON_THE_WAY || is_late) && response.offset() < inherited;
         let leaders = self.leaders_by_epoch.values().rev().take(if is_old { 2 } else { 1 });
         let mut leaders = leaders.map(|(node, _)| self.replicas.get(node));

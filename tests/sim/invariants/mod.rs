@@ -159,7 +159,7 @@ impl Invariants {
         }
         for (response, machine) in self.responses.take() {
             if let Some(history) = self.histories.get(&response.key()) {
-                history.check(&response, machine.as_deref(), self.flushed, self.steps)?;
+                history.check(&response, &machine, self.flushed, self.steps)?;
             }
         }
         if let Some(image) = self.metadata.newest().filter(|_| self.fills) {

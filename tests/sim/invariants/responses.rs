@@ -1,5 +1,6 @@
 //! Statements to clients, recorded as soon as they arrive.
 
+use ottla_net::HostPort;
 use ottla_types::{Offset, PartitionId, TopicId};
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -31,30 +32,24 @@ impl ClientResponse {
     }
 }
 
-/// The statements since `take` was last called. Those that a client may have read late have the machine that made them.
+/// The statements since `take` was last called, each with the machine that made it: a client may read it late.
 #[derive(Debug, Default)]
-pub struct Responses(Mutex<Vec<(ClientResponse, Option<String>)>>);
+pub struct Responses(Mutex<Vec<(ClientResponse, String)>>);
 
 impl Responses {
     /// Notes that the record at that offset was acknowledged with acks=all.
-    pub fn acknowledged(&self, topic: Uuid, partition: i32, offset: i64) {
-        self.acknowledged_by(None, topic, partition, offset);
-    }
-
-    /// The same, for a client that leaves responses unread while it waits for something else.
-    pub fn acknowledged_by(&self, machine: Option<&str>, topic: Uuid, partition: i32, offset: i64) {
+    pub fn acknowledged(&self, by: &HostPort, topic: Uuid, partition: i32, offset: i64) {
         let key = (TopicId(topic), PartitionId(partition));
-        let response = ClientResponse::Acknowledged(key, Offset(offset));
-        self.0.lock().push((response, machine.map(str::to_owned)));
+        self.0.lock().push((ClientResponse::Acknowledged(key, Offset(offset)), by.host.clone()));
     }
 
     /// Notes that a consumer was given the record at that offset.
-    pub fn read(&self, topic: Uuid, partition: i32, offset: i64) {
+    pub fn read(&self, by: &HostPort, topic: Uuid, partition: i32, offset: i64) {
         let key = (TopicId(topic), PartitionId(partition));
-        self.0.lock().push((ClientResponse::Read(key, Offset(offset)), None));
+        self.0.lock().push((ClientResponse::Read(key, Offset(offset)), by.host.clone()));
     }
 
-    pub(super) fn take(&self) -> Vec<(ClientResponse, Option<String>)> {
+    pub(super) fn take(&self) -> Vec<(ClientResponse, String)> {
         std::mem::take(&mut *self.0.lock())
     }
 }

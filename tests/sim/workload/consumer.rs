@@ -115,7 +115,7 @@ impl Reader {
                     taken => taken?,
                 };
                 let Some((last, _)) = polled.records.last() else { return Ok(()) };
-                self.around.responses.read(topic_id, self.partition, last.0);
+                self.around.responses.read(leader, topic_id, self.partition, last.0);
                 self.around.recorder.answered();
                 self.around.recorder.end(place, |action| {
                     if let Action::Poll { outcome, .. } = action {

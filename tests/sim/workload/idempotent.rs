@@ -304,7 +304,7 @@ impl Producer {
         let count = i64::try_from(pending.places.len()).unwrap_or(1);
         if let Some(base_offset) = base_offset {
             let last = base_offset.plus(count - 1).0;
-            self.around.responses.acknowledged_by(Some(&by.host), topic_id, partition, last);
+            self.around.responses.acknowledged(by, topic_id, partition, last);
         }
         let (first, count) = (pending.batch.values[0], pending.places.len());
         let what = format_args!("{first} and on, {count} to {TOPIC}-{partition}: {base_offset:?}");

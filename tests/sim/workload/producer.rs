@@ -186,7 +186,7 @@ impl Producer {
         let count = i64::try_from(sent.places.len()).unwrap_or_default();
         if sent.acks == Acks::All {
             let (partition, last) = (sent.batch.partition, base_offset.plus(count - 1));
-            self.around.responses.acknowledged(sent.topic_id, partition, last.0);
+            self.around.responses.acknowledged(&sent.address, sent.topic_id, partition, last.0);
         }
     }
 

@@ -178,7 +178,7 @@ impl Founder {
             Ok(answer) => match produce::answer(&answer, 0) {
                 Ok(base_offset) => {
                     let last = base_offset.plus(count - 1);
-                    self.around.responses.acknowledged(topic_id, 0, last.0);
+                    self.around.responses.acknowledged(&address, topic_id, 0, last.0);
                     self.around.recorder.answered();
                     Outcome::Acknowledged(base_offset)
                 }
