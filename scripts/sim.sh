@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Runs whole clusters in simulation, one history per seed, until one breaks its word.
+# Runs whole clusters in simulation, one history per seed, and lists the seeds that fail.
 #
 #   ./scripts/sim.sh --minutes N [--from SEED]  the swarm, on all cores, from a random seed on: each draws its features and
-#                                               faults. Ends with the coverage, and with the failures by kind
+#                                               faults. Ends with the failures by kind, and from 50 seeds on with the coverage
 #   ./scripts/sim.sh --swarm N [--from SEED]    N seeds of the swarm
 #   ./scripts/sim.sh --seeds N [--from SEED]    N seeds, from SEED (default 1) on
 #   ./scripts/sim.sh --scenarios N [--from SEED]  N runs whose faults come in an order that does harm
@@ -19,7 +19,7 @@
 #                                               usual faults
 #   ./scripts/sim.sh --compaction N [--from SEED]  N runs on a compacted topic, whose replicas move, rot and go back in time
 #   ./scripts/sim.sh --outages N [--from SEED]  N runs in which brokers have no controller for long; most with unclean elections
-#   ./scripts/sim.sh [--test NAME] --seed SEED  one seed again; its timeline goes to sim-SEED.txt
+#   ./scripts/sim.sh [--test NAME] --seed SEED  one seed again, by default one of --seeds; its timeline goes to sim-SEED.txt
 #
 # With --twice each seed is played again, and has to give the same timeline.
 #
@@ -36,6 +36,9 @@ number() {
   case "${2:-}" in
     ''|*[!0-9]*) echo "sim.sh: $1 wants a number, not '${2:-}'" >&2; exit 2 ;;
   esac
+  if [[ $2 =~ ^0+$ && $1 != --from && $1 != --seed ]]; then
+    echo "sim.sh: $1 wants at least 1" >&2; exit 2
+  fi
 }
 
 test=acknowledged_records_survive
@@ -66,4 +69,15 @@ while [ $# -gt 0 ]; do
   esac
 done
 [ -n "${OTTLA_SIM_SEEDS:-}${OTTLA_SIM_SEED:-}${OTTLA_SIM_MINUTES:-}" ] || usage
-exec cargo test --locked --profile sim -p ottla-sim "$test" -- --nocapture
+output=$(mktemp)
+trap 'rm -f "$output"' EXIT
+status=0
+cargo test --locked --profile sim -p ottla-sim "$test" -- --nocapture | tee "$output" || status=$?
+if grep -qE 'seed [0-9]+: ' "$output"; then
+  [ -z "${OTTLA_SIM_TIMELINE:-}" ] || echo "the timeline is in $OTTLA_SIM_TIMELINE"
+elif [ "$status" = 0 ]; then
+  # cargo succeeds if no test has that name.
+  echo "sim.sh: no seed was played: '$test' names no simulation. Copy the command that the failure has printed" >&2
+  exit 2
+fi
+exit "$status"

@@ -42,7 +42,7 @@ lint() { cargo clippy --locked --all-targets --quiet -- -D warnings; }
 # The scripts' linters, what the scripts do when a test fails, and the manual's links.
 scripts() {
   command -v python3 >/dev/null || { skip 'scripts: no python3 on this machine'; return; }
-  ./scripts/lint-scripts.sh && ./tests/steady_test.py && ./tests/docs/check_pages.py
+  ./scripts/lint-scripts.sh && ./tests/steady_test.py && ./tests/sim_script_test.py && ./tests/docs/check_pages.py
 }
 
 # Runs tests; those that fail, twice more.
