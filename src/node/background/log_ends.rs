@@ -294,3 +294,48 @@ fn awaited(image: &Image, node: NodeId, directories: &[Arc<LogDirectory>]) -> Ve
     });
     ends.collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{image, log_directory, topic_id};
+    use ottla_log::AppendOrigin;
+    use ottla_metadata::{Cause, MetadataRecord, Partition};
+    use ottla_record::BatchBuilder;
+    use ottla_storage::{MemoryCatalog, MemoryDisk};
+    use ottla_types::TimestampMs;
+
+    /// The log has one record of epoch 3, and the empty epoch 4.
+    #[test]
+    fn rule_takeover_replica_outside_the_isr_reports_no_epoch_without_records() {
+        let (name, topic_id) = (TopicPartition::new("t", 0), topic_id(0));
+        let directory = log_directory(&MemoryDisk::new(), &MemoryCatalog::new(), &Arc::default());
+        let log = directory.create(&name, topic_id, Default::default()).unwrap();
+        let mut batch = BatchBuilder::new(Offset::ZERO);
+        batch.push(TimestampMs(0), None, Some(b"value"), &[]).unwrap();
+        log.append_as_leader(batch.build().unwrap(), LeaderEpoch(3), AppendOrigin::Client).unwrap();
+        log.assign_epoch_blocking(LeaderEpoch(4)).unwrap();
+        // A partition that is created without an ISR was taken over.
+        for (cause, was_in_sync, epoch) in
+            [(Cause::Created, 2, 3), (Cause::Created, 1, 4), (Cause::Snapshot, 2, 4)]
+        {
+            let mut image = Image::clone(&image(&[("t", &[1])]));
+            let before = image.partition(&name).unwrap();
+            let state = Arc::new(Partition {
+                replicas: vec![NodeId(1), NodeId(2)],
+                directories: vec![directory.directory_id(); 2],
+                isr: Vec::new(),
+                last_known_elr: vec![NodeId(was_in_sync)],
+                leader: None,
+                leader_epoch: before.leader_epoch.next(),
+                partition_epoch: before.partition_epoch.next(),
+                ..Partition::clone(before)
+            });
+            let partition = name.partition;
+            image.apply(&MetadataRecord::Partition { topic_id, partition, state, cause }).unwrap();
+            let reports = awaited(&image, NodeId(1), std::slice::from_ref(&directory));
+            let ends: Vec<_> = reports.iter().map(|(it, _)| (it.last_epoch, it.log_end)).collect();
+            assert_eq!(ends, [(LeaderEpoch(epoch), Offset(1))], "{cause:?}, {was_in_sync}");
+        }
+    }
+}
