@@ -149,6 +149,9 @@ fn fields(record: &GroupRecord, version: i16, opens_members: bool) -> (Value, Va
             (key, share_value(record).unwrap_or_default())
         }
         GroupRecord::Streams { group, record } => streams::fields(group, record),
+        GroupRecord::DeletedShareEpoch(epoch) => {
+            (json!({}), json!({ "deletedShareGroupEpoch": epoch }))
+        }
     }
 }
 

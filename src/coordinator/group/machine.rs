@@ -148,10 +148,11 @@ impl Machine for GroupMachine {
                 self.index(group);
             }
             GroupRecord::Share { group, record } => {
-                share::apply(&mut self.groups, &mut self.deleted_share_epochs, group, record);
+                share::apply(&mut self.groups, &mut self.deleted_share_epoch, group, record);
                 self.keep_for_offsets(group);
                 self.index(group);
             }
+            GroupRecord::DeletedShareEpoch(epoch) => self.deleted_share_epoch.raise_to(*epoch),
             GroupRecord::Streams { group, record } => {
                 streams::apply(&mut self.groups, group, record);
                 self.keep_for_offsets(group);

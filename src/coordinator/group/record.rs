@@ -83,6 +83,8 @@ pub enum GroupRecord {
     /// The partition metadata of a consumer group, which only Kafka 4.0 uses. Its value is not read,
     /// and only tombstones are written.
     Foreign { group: GroupId, exists: bool },
+    /// The highest epoch of the share groups that this partition has deleted. Kafka has no such record.
+    DeletedShareEpoch(i32),
 }
 
 /// A record of a share group. Without a value it is a tombstone.
@@ -175,7 +177,10 @@ impl GroupRecord {
     /// The group that the record is a part of. Offsets are no part of a group.
     pub(super) fn part_of(&self) -> Option<&GroupId> {
         match self {
-            Self::Offset { .. } | Self::TransactionEnded(_) | Self::Foreign { .. } => None,
+            Self::Offset { .. }
+            | Self::TransactionEnded(_)
+            | Self::Foreign { .. }
+            | Self::DeletedShareEpoch(_) => None,
             Self::Classic { group, .. }
             | Self::Consumer { group, .. }
             | Self::Member { group, .. }
@@ -194,7 +199,7 @@ impl GroupRecord {
         FRAME_BYTES
             + match self {
                 Self::Offset { group, partition, .. } => group.len() + partition.topic.len(),
-                Self::TransactionEnded(_) => 0,
+                Self::TransactionEnded(_) | Self::DeletedShareEpoch(_) => 0,
                 Self::Classic { group, value } => {
                     let members = value.iter().flat_map(|value| &value.members);
                     let member_bytes = members.map(|member| {

@@ -11,7 +11,7 @@ use crate::group::ids::GroupId;
 use crate::group::offsets::pending::PendingOffsets;
 use crate::group::offsets::store::Offsets;
 use crate::group::offsets::sweep::Sweep;
-use crate::group::share::deleted::DeletedEpochs;
+use crate::group::share::deleted::DeletedEpoch;
 use crate::group::share::state::ShareGroup;
 use crate::group::streams::state::StreamsGroup;
 use ottla_metadata::Image;
@@ -73,7 +73,7 @@ pub struct GroupMachine {
     pub(super) names_version: u64,
     pub(super) groups: BTreeMap<GroupId, Arc<Group>>,
     pub(super) foreign: ForeignGroups,
-    pub(super) deleted_share_epochs: DeletedEpochs,
+    pub(super) deleted_share_epoch: DeletedEpoch,
     pub(super) offsets: Offsets,
     /// The offsets in open transactions.
     pub(super) pending: PendingOffsets,
@@ -94,7 +94,7 @@ impl GroupMachine {
             names_version: 0,
             groups: BTreeMap::new(),
             foreign: ForeignGroups::default(),
-            deleted_share_epochs: DeletedEpochs::default(),
+            deleted_share_epoch: DeletedEpoch::default(),
             offsets: Offsets::default(),
             pending: PendingOffsets::default(),
             expiry_due: None,

@@ -30,6 +30,7 @@ fn subject(record: &GroupRecord) -> Option<(&GroupId, bool)> {
         | GroupRecord::Share { .. }
         | GroupRecord::Streams { .. }
         | GroupRecord::Foreign { .. }
+        | GroupRecord::DeletedShareEpoch(_)
         | GroupRecord::Classic { .. } => None,
         GroupRecord::Consumer { group, value } => Some((group, value.is_none())),
         GroupRecord::Member { group, value, .. } => Some((group, value.is_none())),

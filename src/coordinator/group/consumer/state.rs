@@ -122,6 +122,7 @@ impl ConsumerGroup {
             | GroupRecord::Share { .. }
             | GroupRecord::Streams { .. }
             | GroupRecord::Foreign { .. }
+            | GroupRecord::DeletedShareEpoch(_)
             | GroupRecord::Classic { .. } => {}
         }
         true

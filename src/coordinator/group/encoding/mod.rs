@@ -26,6 +26,7 @@
 //! | 21    | group, member           | `StreamsGroupTargetAssignmentMemberValue` 0 | 0     |
 //! | 22    | group, member           | `StreamsGroupCurrentMemberAssignmentValue` 0 | 0    |
 //! | 23    | group                   | `StreamsGroupTopologyValue` 0             | 0       |
+//! | 10000 | -                       | `DeletedShareEpochValue` 0, Ottla's own   | 0       |
 //! | other | -                       | skipped                                   | -       |
 //!
 //! As in Kafka, bytes after a message's last field are ignored.
@@ -68,6 +69,7 @@ const STREAMS_GROUP_TARGET_EPOCH: i16 = 20;
 const STREAMS_GROUP_TARGET_MEMBER: i16 = 21;
 const STREAMS_GROUP_CURRENT_MEMBER: i16 = 22;
 const STREAMS_GROUP_TOPOLOGY: i16 = 23;
+const DELETED_SHARE_EPOCH: i16 = 10_000;
 
 message! {
     /// Keys of the kinds 0 and 1, which have the same fields.
@@ -86,6 +88,11 @@ message! {
     pub message NamedKey (flexible i16::MAX) {
         group: Str [0..];
         name: Str [0..];
+    }
+
+    /// The value of kind 10000.
+    pub message DeletedShareEpochValue (flexible 0) {
+        epoch: i32 [0..];
     }
 }
 
@@ -128,6 +135,10 @@ pub fn encode(record: &GroupRecord) -> (Bytes, Option<Bytes>) {
         GroupRecord::Share { group, record } => encode_share(group, record),
         GroupRecord::Streams { group, record } => encode_streams(group, record),
         GroupRecord::Foreign { group, .. } => (group_key(CONSUMER_GROUP_PARTITIONS, group), None),
+        GroupRecord::DeletedShareEpoch(epoch) => {
+            let key = Bytes::copy_from_slice(&DELETED_SHARE_EPOCH.to_be_bytes());
+            (key, Some(value_bytes(&DeletedShareEpochValue { epoch: *epoch })))
+        }
     }
 }
 
@@ -223,6 +234,11 @@ pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<GroupRecord>, D
         CONSUMER_GROUP_PARTITIONS => {
             let (group, exists) = (read_group(&mut key).ok(), value.is_some());
             return Ok(group.map(|group| GroupRecord::Foreign { group, exists }));
+        }
+        // Earlier releases loaded a log in which this cannot be read.
+        DELETED_SHARE_EPOCH => {
+            let value = read_value::<DeletedShareEpochValue>(value, 0..=0).ok().flatten();
+            return Ok(value.map(|it| GroupRecord::DeletedShareEpoch(it.epoch)));
         }
         _ => return Ok(None),
     };

@@ -192,6 +192,7 @@ fn taken_back(record: &GroupRecord) -> GroupRecord {
         GroupRecord::Regex { value, .. } => *value = None,
         GroupRecord::Foreign { exists, .. } => *exists = false,
         GroupRecord::TransactionEnded(_)
+        | GroupRecord::DeletedShareEpoch(_)
         | GroupRecord::Share { .. }
         | GroupRecord::Streams { .. } => {}
     }
@@ -208,6 +209,14 @@ fn consumer_offsets_records_match_kafkas_bytes() {
         assert_eq!(encode(&tombstone), (key.clone(), None));
         assert_eq!(decode(key, None).unwrap(), Some(tombstone));
     }
+}
+
+#[test]
+fn epoch_of_deleted_share_groups_has_the_documented_bytes() {
+    let (record, key) = (GroupRecord::DeletedShareEpoch(7), bytes("2710"));
+    let value = Some(bytes("0000 00000007 00"));
+    assert_eq!(encode(&record), (key.clone(), value.clone()));
+    assert_eq!(decode(key, value), Ok(Some(record)));
 }
 
 #[test]
@@ -305,7 +314,7 @@ fn a_member_that_kafka_marks_as_not_classic_is_read() {
 fn unused_record_types_are_skipped() {
     // Partition metadata and share groups of Kafka 4.0, damaged streams groups, and kinds that do not
     // exist yet.
-    for kind in [4_i16, 9, 10, 11, 12, 13, 14, 15, 17, 18, 23, 99, i16::MAX, -1, i16::MIN] {
+    for kind in [4_i16, 9, 10, 11, 12, 13, 14, 15, 17, 18, 23, 99, 10_000, i16::MAX, -1, i16::MIN] {
         let mut key = kind.to_be_bytes().to_vec();
         key.extend_from_slice(b"whatever");
         let value = Some(Bytes::from_static(b"\xff\xff\xff"));

@@ -9,7 +9,7 @@ use crate::group::draft::Draft;
 use crate::group::share::edit::Edit;
 use crate::group::share::jobs;
 use crate::group::share::refusal::ShareGroupRefusal;
-use crate::group::share::state::{ShareGroup, Waiter};
+use crate::group::share::state::Waiter;
 use crate::shard::RequestId;
 use ottla_metadata::Image;
 use ottla_protocol::Str;
@@ -55,7 +55,7 @@ pub(super) fn alter_offsets(
 ) {
     let (id, request_id) = (request.body.group_id.as_str(), request.request_id);
     let mut edit = match open_idle(draft, id) {
-        Ok(edit) => edit.unwrap_or_else(|| Edit::new(draft, id, ShareGroup::default())),
+        Ok(edit) => edit.unwrap_or_else(|| Edit::create(draft, id)),
         Err(refusal) => {
             let (error_code, error_message) = (refusal.code.code(), Some(refusal.message));
             let response =

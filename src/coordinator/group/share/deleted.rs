@@ -1,29 +1,24 @@
-//! The last epochs of deleted share groups. A new group of the same id continues above, so its state fences the
-//! requests of the old one that are still on their way.
+//! The highest epoch of the share groups that one partition has deleted. A new group begins above it. So its state
+//! fences the requests of an earlier group of the same id that are still on their way.
+//!
+//! One number serves all ids, so it never has to be forgotten. It has a record of its own, as compaction removes
+//! those of the group.
 
-use std::collections::VecDeque;
+/// Only a crafted state has such an epoch. Groups that began above it would soon run out of epochs.
+const TOO_HIGH: i32 = i32::MAX / 2;
 
-use crate::group::ids::GroupId;
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(in crate::group) struct DeletedEpoch(i32);
 
-/// Such requests live for seconds.
-const MOST_REMEMBERED: usize = 1_000;
-
-/// A coordinator that loads finds them in the log, until that is compacted.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(in crate::group) struct DeletedEpochs(VecDeque<(GroupId, i32)>);
-
-impl DeletedEpochs {
-    pub fn note(&mut self, id: &GroupId, epoch: i32) {
-        self.0.retain(|(known, _)| known != id);
-        // Such a group would never get another epoch.
-        if epoch < i32::MAX / 2 {
-            self.0.push_front((id.clone(), epoch));
-            self.0.truncate(MOST_REMEMBERED);
+impl DeletedEpoch {
+    pub fn raise_to(&mut self, epoch: i32) {
+        if epoch < TOO_HIGH {
+            self.0 = self.0.max(epoch);
         }
     }
 
-    /// Returns 0 if no such group is remembered.
-    pub fn of(&self, id: &GroupId) -> i32 {
-        self.0.iter().find(|(known, _)| known == id).map_or(0, |(_, epoch)| *epoch)
+    /// Returns 0 if no group was deleted.
+    pub fn get(self) -> i32 {
+        self.0
     }
 }

@@ -7,7 +7,6 @@ use crate::group::command::Effect;
 use crate::group::draft::Draft;
 use crate::group::ids::{GroupId, MemberId};
 use crate::group::record::{GroupRecord, ShareRecord};
-use crate::group::share::deleted::DeletedEpochs;
 use crate::group::share::job::StateJob;
 use crate::group::share::partitions::StatePartitions;
 use crate::group::share::refusal::ShareGroupRefusal;
@@ -25,8 +24,6 @@ pub(super) struct Edit<'a> {
     pub image: &'a Image,
     pub settings: ShareSettings,
     pub now: Now,
-    /// The last epochs of the groups that were deleted here.
-    deleted: &'a DeletedEpochs,
     records: Vec<ShareRecord>,
     /// The job that begins with this change.
     job: Option<Arc<StateJob>>,
@@ -37,8 +34,14 @@ impl<'a> Edit<'a> {
         let image = draft.image();
         let settings = draft.config().share.for_group(image, id);
         let (id, now) = (GroupId::from(id), draft.now);
-        let deleted = &draft.machine.deleted_share_epochs;
-        Self { id, group, image, settings, now, deleted, records: Vec::new(), job: None }
+        Self { id, group, image, settings, now, records: Vec::new(), job: None }
+    }
+
+    /// Begins a new group. It is stored once its epoch is raised, which is then above those of all deleted groups.
+    pub fn create(draft: &Draft<'a>, id: &str) -> Self {
+        let mut group = ShareGroup::default();
+        group.epoch = group.epoch.max(draft.machine.deleted_share_epoch.get());
+        Self::new(draft, id, group)
     }
 
     /// Begins to change the group with this id; none if there is no group.
@@ -74,7 +77,7 @@ impl<'a> Edit<'a> {
     /// Raises the group's epoch above `epoch`. A group without members has nothing to assign, so its
     /// target follows at once.
     pub fn raise_epoch_above(&mut self, epoch: i32, metadata_hash: i64) {
-        let epoch = epoch.max(self.group.epoch).max(self.deleted.of(&self.id)).saturating_add(1);
+        let epoch = epoch.max(self.group.epoch).saturating_add(1);
         self.record(ShareRecord::Epoch(Some(ShareGroupMetadataValue { epoch, metadata_hash })));
         if self.group.is_empty() {
             self.set_target_epoch(0);

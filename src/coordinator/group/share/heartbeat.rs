@@ -9,7 +9,7 @@ use crate::group::ids::MemberId;
 use crate::group::record::ShareRecord;
 use crate::group::share::edit::Edit;
 use crate::group::share::refusal::ShareGroupRefusal;
-use crate::group::share::state::{Member, Metadata, ShareGroup};
+use crate::group::share::state::{Member, Metadata};
 use crate::group::share::{jobs, leave, target};
 use crate::group::stored::ShareGroupCurrentMemberAssignmentValue;
 use ottla_protocol::messages::share_group_heartbeat::{
@@ -101,7 +101,7 @@ fn admit<'a>(
     let (id, joins) = (request.group_id.as_str(), request.member_epoch == JOIN_EPOCH);
     let edit = match Edit::open(draft, id)? {
         Some(edit) => edit,
-        None if joins => Edit::new(draft, id, ShareGroup::default()),
+        None if joins => Edit::create(draft, id),
         None => {
             let message = format!("Share group {id} not found.");
             return Err(ShareGroupRefusal::new(ErrorCode::GroupIdNotFound, message));

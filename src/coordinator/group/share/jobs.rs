@@ -12,6 +12,7 @@ use crate::group::assignor::Partitions;
 use crate::group::command::GroupResponse;
 use crate::group::draft::Draft;
 use crate::group::offsets;
+use crate::group::record::GroupRecord;
 use crate::group::share::edit::Edit;
 use crate::group::share::job::{JobOutcome, StateJob};
 use crate::group::share::partitions::StatePartitions;
@@ -122,6 +123,9 @@ pub(super) fn ended(draft: &mut Draft<'_>, request_id: RequestId, outcome: &JobO
 /// Removes a group without members and without durable state. It has committed offsets only if a
 /// release without share groups took them for its id.
 pub(super) fn remove_group(draft: &mut Draft<'_>, mut edit: Edit<'_>) {
+    let mut highest = draft.machine.deleted_share_epoch;
+    highest.raise_to(edit.group.epoch);
+    draft.record(GroupRecord::DeletedShareEpoch(highest.get()));
     offsets::tombstones(draft, &edit.id);
     edit.remove_group();
     edit.finish(draft);

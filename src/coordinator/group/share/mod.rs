@@ -8,7 +8,7 @@
 //! - `partitions`: the partitions that have durable state in `__share_group_state`; [`job`]: a change
 //!   of that state, which the shell carries out; `jobs`: their beginning and their end
 //! - `admin`: altering and deleting offsets, and deleting groups; `describe`: descriptions for tools
-//! - `deleted`: the last epochs of deleted groups; `refusal`: the error code and message of a refused request
+//! - `deleted`: the highest epoch of deleted groups; `refusal`: the error code and message of a refused request
 //!
 //! As in Kafka, a share group never expires.
 
@@ -35,7 +35,7 @@ use crate::group::command::ShareCommand;
 use crate::group::draft::Draft;
 use crate::group::ids::GroupId;
 use crate::group::record::ShareRecord;
-use crate::group::share::deleted::DeletedEpochs;
+use crate::group::share::deleted::DeletedEpoch;
 use crate::group::share::state::ShareGroup;
 use crate::group::state::Group;
 
@@ -54,7 +54,7 @@ pub(super) fn decide(draft: &mut Draft<'_>, command: ShareCommand) {
 /// Applies a record to the groups. Ignores tombstones of unknown groups and members.
 pub(super) fn apply(
     groups: &mut BTreeMap<GroupId, Arc<Group>>,
-    deleted: &mut DeletedEpochs,
+    deleted: &mut DeletedEpoch,
     id: &GroupId,
     record: &ShareRecord,
 ) {
@@ -66,7 +66,8 @@ pub(super) fn apply(
     if group.fold(record) {
         groups.insert(id.clone(), Arc::new(Group::Share(group)));
     } else {
-        deleted.note(id, group.epoch);
+        // Kafka and 0.3.0 write no record for it.
+        deleted.raise_to(group.epoch);
         groups.remove(id);
     }
 }

@@ -14,6 +14,7 @@ use uuid::Uuid;
 
 use crate::group::GroupConfig;
 use crate::group::command::{Client, Command, Effect, GroupRequest, GroupResponse};
+use crate::group::encoding::{decode, encode};
 use crate::group::rebalance::Rebalance;
 use crate::group::record::GroupRecord;
 use crate::group::state::GroupMachine;
@@ -84,6 +85,15 @@ impl Bench {
         self.machine = self.replayed();
         self.parked.clear();
         self.run(Command::Loaded);
+    }
+
+    /// Keeps only the last record of each key, and no tombstones. What is kept is read from its bytes.
+    pub fn compact(&mut self) {
+        let mut seen = BTreeSet::new();
+        let last = self.log.iter().rev().map(encode).filter(|(key, _)| seen.insert(key.clone()));
+        let kept = last.filter(|(_, value)| value.is_some());
+        self.log = kept.filter_map(|(key, value)| decode(key, value).unwrap()).collect();
+        self.log.reverse();
     }
 
     /// Runs a command and applies the decision.

@@ -1,6 +1,8 @@
 //! An operator alters and deletes offsets, and deletes the group.
 
 use super::world::*;
+use crate::group::record::GroupRecord;
+use ottla_protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
 use ottla_types::ErrorCode::{
     self, CoordinatorLoadInProgress, CoordinatorNotAvailable, GroupIdNotFound, InvalidRequest,
     NonEmptyGroup, UnknownTopicOrPartition,
@@ -125,6 +127,7 @@ fn state_after_a_deletion_has_at_least_the_deletions_epoch() {
         }
         assert_eq!(world.errors(request).unwrap(), [DONE]);
         assert!(world.states.is_empty());
+        world.bench.compact();
         world.fail_over();
         world.visit(&["t"]);
         assert!(
@@ -132,6 +135,48 @@ fn state_after_a_deletion_has_at_least_the_deletions_epoch() {
             "deletes the group: {deletes_group}"
         );
     }
+}
+
+/// Otherwise a late write of the old group could move the start offset of the new one.
+#[test]
+fn new_group_begins_above_a_deleted_one_however_many_were_deleted_since() {
+    for resets in [false, true] {
+        let mut world = World::new(&[("t", 1)]);
+        let others: Vec<String> = (0..2_000).map(|number| format!("other-{number}")).collect();
+        for other in &others {
+            for request in [join("a", &["missing"]), beat("a", -1)] {
+                world.says(ShareGroupHeartbeatRequest { group_id: (&**other).into(), ..request });
+            }
+        }
+        (0..5).for_each(|_| world.visit(&["t"]));
+        let last = world.group().unwrap().epoch;
+        for id in [GROUP].into_iter().chain(others.iter().map(String::as_str)) {
+            let request = world.delete_group_named(id);
+            world.work();
+            assert_eq!(world.errors(request).unwrap(), [DONE]);
+        }
+        world.bench.compact();
+        assert_eq!(world.bench.log, [GroupRecord::DeletedShareEpoch(last)]);
+        world.fail_over();
+        if resets {
+            world.alter(&[("t", 0, 0)]);
+            world.work();
+        } else {
+            world.visit(&["t"]);
+        }
+        assert_eq!(world.states[&world.partition("t", 0)].0, last + 1, "resets: {resets}");
+    }
+}
+
+#[test]
+fn deleted_group_near_the_last_epoch_leaves_epochs_to_new_groups() {
+    let mut world = World::new(&[("t", 1)]);
+    world.states.insert(world.partition("t", 0), (i32::MAX - 9, Some(0)));
+    world.visit(&["t"]);
+    assert!(world.group().unwrap().epoch > i32::MAX - 9);
+    world.delete_group();
+    world.work();
+    assert_eq!(world.says(join("a", &["t"])), "2 50 nothing");
 }
 
 #[test]

@@ -217,7 +217,11 @@ impl World {
     }
 
     pub fn delete_group(&mut self) -> RequestId {
-        self.send(Str::from(GROUP), ShareCommand::Delete)
+        self.delete_group_named(GROUP)
+    }
+
+    pub fn delete_group_named(&mut self, id: &str) -> RequestId {
+        self.send(Str::from(id), ShareCommand::Delete)
     }
 
     /// The errors in the response to an operator: that of the whole, or else those of its parts.
