@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use crate::state_client::ShareStateClient;
-use ottla_coordinator::group::share::job::{JobOutcome, StateJob};
+use ottla_coordinator::group::share::job::{Initialization, JobOutcome, StateJob};
 use ottla_coordinator::group_coordinator::GroupCoordinator;
 use ottla_types::share::{SharePartitionKey, StateEpoch};
 use ottla_types::{ErrorCode, Offset, TopicIdPartition};
@@ -102,13 +102,12 @@ impl Initializer {
         };
         let found = self.state.summary(&key).await.map_err(for_clients)?;
         found_epoch.fetch_max(found.state_epoch.0, Ordering::Relaxed);
-        let exists = found.state_epoch > StateEpoch(0) || found.start_offset.is_some();
-        if exists && !job.resets {
-            Ok(())
-        } else if found.state_epoch >= job.state_epoch {
-            Err(ErrorCode::FencedStateEpoch)
-        } else {
-            self.state.initialize(&key, job.state_epoch, start_offset).await.map_err(for_clients)
+        match job.initialization(start_offset, &found) {
+            Initialization::Keep => Ok(()),
+            Initialization::Fenced => Err(ErrorCode::FencedStateEpoch),
+            Initialization::StartAt(offset) => {
+                self.state.initialize(&key, job.state_epoch, offset).await.map_err(for_clients)
+            }
         }
     }
 

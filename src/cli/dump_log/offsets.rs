@@ -174,9 +174,13 @@ fn share_value(record: &ShareRecord) -> Option<Value> {
                 "subscribedTopicNames": texts(&value.subscribed_topic_names)
             })
         }),
-        ShareRecord::Epoch(value) => {
-            value.as_ref().map(|it| json!({ "epoch": it.epoch, "metadataHash": it.metadata_hash }))
-        }
+        ShareRecord::Epoch(value) => value.as_ref().map(|it| {
+            let mut fields = json!({ "epoch": it.epoch, "metadataHash": it.metadata_hash });
+            if it.deleted_epoch != 0 {
+                fields["deletedEpoch"] = json!(it.deleted_epoch);
+            }
+            fields
+        }),
         ShareRecord::TargetEpoch(value) => value.as_ref().map(|value| {
             json!({
                 "assignmentEpoch": value.assignment_epoch,

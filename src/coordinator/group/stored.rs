@@ -132,6 +132,8 @@ message! {
         epoch: i32 [0..];
         /// A hash of the subscribed topics' metadata.
         metadata_hash: i64 [0..];
+        /// Ottla's own: the epoch up to which states count as deleted, or 0.
+        deleted_epoch: i32 [0.., tag 10_000; ignorable];
     }
 
     /// Key 14: the current assignment of a member of a share group.

@@ -297,6 +297,8 @@ fn awaited(image: &Image, node: NodeId, directories: &[Arc<LogDirectory>]) -> Ve
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
+
     use super::*;
     use crate::testing::{image, log_directory, topic_id};
     use ottla_log::AppendOrigin;

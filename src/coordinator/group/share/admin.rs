@@ -136,8 +136,7 @@ pub(super) fn delete_offsets(
         let response = DeleteShareGroupOffsetsResponse { responses, ..Default::default() };
         return draft.reply(request_id, GroupResponse::ShareOffsetsDeleted(response));
     }
-    let partitions = edit.group.partitions.giving_up(&deleted);
-    edit.set_partitions(&partitions);
+    edit.give_up(&deleted);
     jobs::begin(&mut edit, Vec::new(), false);
     park(draft, edit, request_id, Waiter::DeleteOffsets(responses));
 }
@@ -166,8 +165,7 @@ fn check_topic(
 pub(super) fn delete_group(draft: &mut Draft<'_>, request: &GroupRequest<Str>) {
     let error = match open_existing(draft, &request.body) {
         Ok(mut edit) => {
-            let partitions = edit.group.partitions.giving_up(&edit.group.partitions.topics());
-            edit.set_partitions(&partitions);
+            edit.give_up(&edit.group.partitions.topics());
             if jobs::has_work(&edit.group) {
                 jobs::begin(&mut edit, Vec::new(), false);
                 return park(draft, edit, request.request_id, Waiter::DeleteGroup);

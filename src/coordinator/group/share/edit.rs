@@ -1,6 +1,7 @@
 //! A change to one share group. Durable changes are made only through records, so that replaying
 //! them gives the same group.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::group::command::Effect;
@@ -15,6 +16,7 @@ use crate::group::state::Group;
 use crate::group::stored::{ShareGroupMetadataValue, ShareGroupTargetAssignmentMetadataValue};
 use ottla_metadata::Image;
 use ottla_metadata::share_settings::ShareSettings;
+use ottla_types::TopicId;
 use ottla_types::machine::Now;
 
 /// A change to one group. If it is dropped, nothing has changed.
@@ -40,7 +42,8 @@ impl<'a> Edit<'a> {
     /// Begins a new group. It is stored once its epoch is raised, which is then above those of all deleted groups.
     pub fn create(draft: &Draft<'a>, id: &str) -> Self {
         let mut group = ShareGroup::default();
-        group.epoch = group.epoch.max(draft.machine.deleted_share_epoch.get());
+        group.deleted_epoch = draft.machine.deleted_share_epoch.get();
+        group.epoch = group.epoch.max(group.deleted_epoch);
         Self::new(draft, id, group)
     }
 
@@ -78,11 +81,25 @@ impl<'a> Edit<'a> {
     /// target follows at once.
     pub fn raise_epoch_above(&mut self, epoch: i32, metadata_hash: i64) {
         let epoch = epoch.max(self.group.epoch).saturating_add(1);
-        self.record(ShareRecord::Epoch(Some(ShareGroupMetadataValue { epoch, metadata_hash })));
+        let deleted_epoch = self.group.deleted_epoch;
+        self.record(ShareRecord::Epoch(Some(ShareGroupMetadataValue {
+            epoch,
+            metadata_hash,
+            deleted_epoch,
+        })));
         if self.group.is_empty() {
             self.set_target_epoch(0);
             self.group.soft.assigned_at = None;
         }
+    }
+
+    /// Gives up the state of `topics`. The group has no members, so its epoch rises before it wants any state again.
+    pub fn give_up(&mut self, topics: &BTreeSet<TopicId>) {
+        let ShareGroup { epoch, metadata_hash, .. } = self.group;
+        let value = ShareGroupMetadataValue { epoch, metadata_hash, deleted_epoch: epoch };
+        self.record(ShareRecord::Epoch(Some(value)));
+        let partitions = self.group.partitions.giving_up(topics);
+        self.set_partitions(&partitions);
     }
 
     /// Records that the target assignment is that of the group's epoch.

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::group::ids::GroupId;
+use crate::share::command::ShareStateSummary;
 use ottla_types::share::StateEpoch;
+use ottla_types::sleepers::SleeperSummary;
 use ottla_types::{ErrorCode, Offset, TopicIdPartition};
 
 /// What the shell has to do for one group. A group has one job at a time, so that a deletion cannot
@@ -19,9 +21,45 @@ pub struct StateJob {
     pub initialize: Vec<(TopicIdPartition, Option<Offset>)>,
     /// The group's epoch, as in Kafka.
     pub state_epoch: StateEpoch,
-    /// True if an operator resets the offsets. Otherwise a state that exists already is kept: it may
-    /// hold progress.
+    /// True if an operator resets the offsets. Otherwise the progress of a state that exists already is kept.
     pub resets: bool,
+    /// A state up to this epoch was made by a request that came after its deletion. 0 if nothing was deleted.
+    pub deleted_epoch: StateEpoch,
+}
+
+/// What becomes of a partition that a job initialises.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Initialization {
+    /// Its state stays as it is.
+    Keep,
+    /// It gets a state in the job's epoch, with this start offset.
+    StartAt(Option<Offset>),
+    /// Only a higher epoch can reset its state.
+    Fenced,
+}
+
+impl StateJob {
+    /// Decides by the state that was found. `wanted` is the job's start offset for the partition.
+    pub fn initialization(
+        &self,
+        wanted: Option<Offset>,
+        found: &ShareStateSummary,
+    ) -> Initialization {
+        let was_deleted = self.deleted_epoch.0 > 0 && found.state_epoch <= self.deleted_epoch;
+        let has_progress_beyond_start = found.delivery_complete_count.is_some_and(|it| it > 0)
+            || found.sleepers != SleeperSummary::default();
+        if found.state_epoch >= self.state_epoch {
+            if self.resets { Initialization::Fenced } else { Initialization::Keep }
+        } else if self.resets || was_deleted {
+            Initialization::StartAt(wanted)
+        } else if has_progress_beyond_start {
+            // The group has lost its records. Its attempts have all found this state, so none is on its way.
+            Initialization::Keep
+        } else {
+            // In its lower epoch, the state could still be replaced by an earlier attempt that is on its way.
+            Initialization::StartAt(found.start_offset.or(wanted))
+        }
+    }
 }
 
 /// The end of a job.

@@ -75,6 +75,7 @@ pub(super) fn begin(
         initialize,
         state_epoch: StateEpoch(edit.group.epoch),
         resets,
+        deleted_epoch: StateEpoch(edit.group.deleted_epoch),
     };
     edit.begin(job);
 }

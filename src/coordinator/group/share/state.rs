@@ -76,6 +76,8 @@ pub(in crate::group) struct ShareGroup {
     pub(super) epoch: i32,
     /// The hash of the subscribed topics' metadata when the epoch last rose.
     pub(super) metadata_hash: i64,
+    /// The epoch in which offsets were last deleted, or in which an earlier group may have been; 0 for none.
+    pub(super) deleted_epoch: i32,
     /// The group epoch for which the target assignment was computed.
     pub(super) target_epoch: i32,
     pub(super) members: OrdMap<MemberId, Member>,
@@ -115,6 +117,7 @@ impl Default for ShareGroup {
         Self {
             epoch: FIRST_EPOCH,
             metadata_hash: 0,
+            deleted_epoch: 0,
             target_epoch: FIRST_EPOCH,
             members: OrdMap::new(),
             partitions: Arc::default(),
@@ -163,6 +166,7 @@ impl ShareGroup {
             ShareRecord::Epoch(Some(value)) => {
                 self.epoch = value.epoch;
                 self.metadata_hash = value.metadata_hash;
+                self.deleted_epoch = value.deleted_epoch;
             }
             ShareRecord::Epoch(None) => return false,
             ShareRecord::TargetEpoch(value) => {

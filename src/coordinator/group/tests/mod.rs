@@ -87,13 +87,14 @@ impl Bench {
         self.run(Command::Loaded);
     }
 
-    /// Keeps only the last record of each key, and no tombstones. What is kept is read from its bytes.
-    pub fn compact(&mut self) {
-        let mut seen = BTreeSet::new();
-        let last = self.log.iter().rev().map(encode).filter(|(key, _)| seen.insert(key.clone()));
-        let kept = last.filter(|(_, value)| value.is_some());
-        self.log = kept.filter_map(|(key, value)| decode(key, value).unwrap()).collect();
-        self.log.reverse();
+    /// The last record of each key, through its bytes, without tombstones.
+    pub fn compacted(&self) -> Vec<GroupRecord> {
+        let mut keys = BTreeSet::new();
+        let mut last: Vec<_> =
+            self.log.iter().rev().map(encode).filter(|(key, _)| keys.insert(key.clone())).collect();
+        last.reverse();
+        last.retain(|(_, value)| value.is_some());
+        last.into_iter().map(|(key, value)| decode(key, value).unwrap().unwrap()).collect()
     }
 
     /// Runs a command and applies the decision.

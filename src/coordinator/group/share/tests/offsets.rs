@@ -2,11 +2,16 @@
 
 use super::world::*;
 use crate::group::record::GroupRecord;
+use crate::group::share::job::Initialization;
+use crate::share::command::ShareStateSummary;
 use ottla_protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
 use ottla_types::ErrorCode::{
     self, CoordinatorLoadInProgress, CoordinatorNotAvailable, GroupIdNotFound, InvalidRequest,
     NonEmptyGroup, UnknownTopicOrPartition,
 };
+use ottla_types::Offset;
+use ottla_types::share::StateEpoch;
+use ottla_types::sleepers::SleeperSummary;
 
 const DONE: ErrorCode = ErrorCode::None;
 
@@ -127,7 +132,7 @@ fn state_after_a_deletion_has_at_least_the_deletions_epoch() {
         }
         assert_eq!(world.errors(request).unwrap(), [DONE]);
         assert!(world.states.is_empty());
-        world.bench.compact();
+        world.bench.log = world.bench.compacted();
         world.fail_over();
         world.visit(&["t"]);
         assert!(
@@ -155,7 +160,7 @@ fn new_group_begins_above_a_deleted_one_however_many_were_deleted_since() {
             world.work();
             assert_eq!(world.errors(request).unwrap(), [DONE]);
         }
-        world.bench.compact();
+        world.bench.log = world.bench.compacted();
         assert_eq!(world.bench.log, [GroupRecord::DeletedShareEpoch(last)]);
         world.fail_over();
         if resets {
@@ -165,6 +170,62 @@ fn new_group_begins_above_a_deleted_one_however_many_were_deleted_since() {
             world.visit(&["t"]);
         }
         assert_eq!(world.states[&world.partition("t", 0)].0, last + 1, "resets: {resets}");
+    }
+}
+
+#[test]
+fn reset_that_is_repeated_after_a_deletion_makes_no_member_skip_records() {
+    for deletes_group in [false, true] {
+        let mut world = World::new(&[("t", 1)]);
+        world.alter(&[("t", 0, 15)]);
+        world.work();
+        let (one, reset) = world.sent[0];
+        _ = if deletes_group { world.delete_group() } else { world.delete_offsets(&["t"]) };
+        world.work();
+        world.receive(one, reset);
+        assert_eq!(world.start_offsets("t"), [15]);
+        world.bench.log = world.bench.compacted();
+        world.fail_over();
+        world.visit(&["t"]);
+        assert_eq!(world.start_offsets("t"), [-1], "deletes the group: {deletes_group}");
+    }
+}
+
+#[test]
+fn initialisation_that_has_timed_out_cannot_wipe_progress_later() {
+    let mut world = World::new(&[("t", 1)]);
+    for member in ["a", "b"] {
+        world.says(join(member, &["t"]));
+        world.work_partly(0);
+        if member == "a" {
+            world.says(beat("a", -1));
+            world.bench.pass(SECOND);
+        }
+    }
+    let [(one, first), (_, second)] = world.sent[..] else { panic!("{:?}", world.sent) };
+    world.receive(one, first);
+    world.bench.pass(SECOND);
+    world.work();
+    assert!(world.says(join("b", &["t"])).ends_with("t:0"));
+    world.states.get_mut(&one).unwrap().1 = Some(7);
+    world.receive(one, second);
+    assert_eq!(world.start_offsets("t"), [7]);
+}
+
+#[test]
+fn group_that_has_lost_its_records_keeps_the_progress_of_its_state() {
+    let mut world = World::new(&[("t", 1)]);
+    world.says(join("a", &["t"]));
+    let job = world.next_job().unwrap();
+    let (state_epoch, start_offset) = (StateEpoch(1), Some(Offset(7)));
+    let plain = ShareStateSummary { state_epoch, start_offset, ..Default::default() };
+    assert_eq!(job.initialization(None, &plain), Initialization::StartAt(start_offset));
+    for found in [
+        ShareStateSummary { state_epoch: StateEpoch(9), ..plain },
+        ShareStateSummary { delivery_complete_count: Some(1), ..plain },
+        ShareStateSummary { sleepers: SleeperSummary { sleeping: 1, due: 0, lost: 0 }, ..plain },
+    ] {
+        assert_eq!(job.initialization(None, &found), Initialization::Keep, "{found:?}");
     }
 }
 

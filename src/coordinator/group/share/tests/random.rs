@@ -1,13 +1,11 @@
-//! Random members, operators, topics, failing jobs and failovers. No member has a partition without
-//! state, only an operator takes progress away, a replay of the log gives the same group, also after
-//! compaction, and left alone the members read everything.
+//! Random members, operators, topics, failing jobs, late requests and failovers. No member has a partition without
+//! state, only an operator takes progress away, no offset outlives its deletion, a replay of the log gives the same
+//! group, also after compaction, and left alone the members read everything.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::world::*;
 use crate::group::GroupConfig;
-use crate::group::encoding::{decode, encode};
-use crate::group::record::GroupRecord;
 use crate::group::share::job::JobOutcome;
 use crate::group::tests::Bench;
 use ottla_types::random::next_mixed;
@@ -15,6 +13,9 @@ use ottla_types::{TopicId, TopicIdPartition};
 
 const TOPICS: [&str; 3] = ["t", "u", "v"];
 const MEMBERS: [&str; 3] = ["a", "b", "c"];
+
+/// The offset of all resets. Members that begin at 0 do not get that far.
+const FAR: i64 = 1_000;
 
 struct Run {
     world: World,
@@ -24,6 +25,8 @@ struct Run {
     epochs: BTreeMap<&'static str, i32>,
     /// The start offsets that members have reached, and that no operator has touched since.
     progress: BTreeMap<TopicIdPartition, i64>,
+    /// The topics that were reset since their offsets were last deleted.
+    reset: BTreeSet<TopicId>,
     /// Jobs that are done and not yet reported.
     outcomes: Vec<JobOutcome>,
 }
@@ -51,8 +54,12 @@ impl Run {
         for one in members.values().flat_map(|member| member.assigned.iter()) {
             if self.world.image.topic_by_id(one.topic_id).is_some() {
                 let state = self.world.states.get_mut(&one);
-                let (_, start) = state.unwrap_or_else(|| panic!("seed {}: no state", self.seed));
+                let (epoch, start) =
+                    state.unwrap_or_else(|| panic!("seed {}: no state", self.seed));
+                let may_skip = self.reset.contains(&one.topic_id);
+                assert!(may_skip || *start < Some(FAR), "seed {}: records are skipped", self.seed);
                 self.progress.insert(one, *start.insert(start.unwrap_or(0) + 1));
+                self.world.sent.push((one, Request::Write(*epoch, *start)));
             }
         }
     }
@@ -60,20 +67,34 @@ impl Run {
     /// An operator's request that is parked may change `topic`, or all topics.
     fn operate(&mut self, topic: &str) {
         let id = self.world.image.topic(topic).map(|topic| topic.id);
-        let (request, touched): (_, Option<TopicId>) = match self.below(3) {
-            0 => (self.world.alter(&[(topic, 0, 0)]), id),
+        let kind = self.below(3);
+        let (request, touched): (_, Option<TopicId>) = match kind {
+            0 => (self.world.alter(&[(topic, 0, FAR)]), id),
             1 => (self.world.delete_offsets(&[topic]), id),
             _ => (self.world.delete_group(), None),
         };
         if self.world.errors(request).is_none() {
             self.progress.retain(|one, _| touched.is_some_and(|id| id != one.topic_id));
+            self.reset.retain(|topic| touched.is_some_and(|id| id != *topic));
+            self.reset.extend(id.filter(|_| kind == 0));
+        }
+    }
+
+    /// Delivers an earlier request. Writes are many, so half of the time it is another kind.
+    fn deliver_late(&mut self) {
+        let writes = self.below(2) == 0;
+        let mut sent = self.world.sent.clone();
+        sent.retain(|(_, request)| matches!(request, Request::Write(..)) == writes);
+        if !sent.is_empty() {
+            let (one, request) = sent[self.below(sent.len())];
+            self.world.receive(one, request);
         }
     }
 
     fn step(&mut self) {
         let (member, topic) = (MEMBERS[self.below(3)], TOPICS[self.below(3)]);
         let count = self.world.image.topic(topic).map_or(0, |topic| topic.partitions.len());
-        match self.below(20) {
+        match self.below(28) {
             0..=3 => self.heartbeat(member, None),
             4 => self.heartbeat(member, Some(&[topic])),
             5 => drop(self.world.says(beat(member, -1))),
@@ -95,7 +116,12 @@ impl Run {
                 let job = self.world.next_job();
                 self.outcomes.extend(job.map(|job| self.world.carry_out(job, successes)));
             }
-            _ => self.report_all(),
+            17..=19 => self.report_all(),
+            20 => {
+                self.world.bench.log = self.world.bench.compacted();
+                self.world.fail_over();
+            }
+            _ => self.deliver_late(),
         }
     }
 
@@ -127,30 +153,20 @@ impl Run {
     }
 }
 
-/// The last record of each key, through its bytes, without tombstones.
-fn compacted(log: &[GroupRecord]) -> Vec<GroupRecord> {
-    let mut keys = BTreeSet::new();
-    let mut last: Vec<_> =
-        log.iter().rev().map(encode).filter(|(key, _)| keys.insert(key.clone())).collect();
-    last.reverse();
-    last.retain(|(_, value)| value.is_some());
-    last.into_iter().map(|(key, value)| decode(key, value).unwrap().unwrap()).collect()
-}
-
 #[test]
 fn random_histories_keep_progress_and_replay_to_the_same_group() {
-    for seed in 0..60 {
+    for seed in 0..300 {
         let config = if seed % 2 == 0 { at_once() } else { GroupConfig::default() };
         let world = World::with(config.clone(), &[("t", 2)]);
-        let (epochs, progress) = (BTreeMap::new(), BTreeMap::new());
-        let mut run = Run { world, seed, random: seed, epochs, progress, outcomes: Vec::new() };
-        for step in 0..200 {
+        let (epochs, progress, reset, outcomes) = Default::default();
+        let mut run = Run { world, seed, random: seed, epochs, progress, reset, outcomes };
+        for step in 0..300 {
             run.step();
             run.check_progress();
             run.consume();
             if step % 50 == 49 {
                 let bench = &run.world.bench;
-                let compacted = Bench::replaying(config.clone(), &compacted(&bench.log)).machine;
+                let compacted = Bench::replaying(config.clone(), &bench.compacted()).machine;
                 assert_eq!(durable(&bench.replayed()), durable(&bench.machine), "seed {seed}");
                 assert_eq!(durable(&compacted), durable(&bench.machine), "seed {seed}");
             }

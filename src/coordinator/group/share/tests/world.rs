@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use crate::group::GroupConfig;
 use crate::group::command::{Command, Effect, GroupRequest, GroupResponse, ShareCommand};
-use crate::group::share::job::{JobOutcome, StateJob};
+use crate::group::share::job::{Initialization, JobOutcome, StateJob};
 use crate::group::share::state::{ShareGroup, Soft};
 use crate::group::state::GroupMachine;
 use crate::group::tests::Bench;
 use crate::group::tests::topics::topic_records;
 use crate::shard::RequestId;
+use crate::share::command::ShareStateSummary;
 use ottla_metadata::{Image, MetadataRecord};
 use ottla_protocol::Str;
 use ottla_protocol::messages::alter_share_group_offsets::{
@@ -30,11 +31,21 @@ use ottla_types::{ErrorCode, Offset, PartitionId, TopicId, TopicIdPartition};
 pub const GROUP: &str = "g";
 pub const SECOND: Duration = Duration::from_secs(1);
 
+/// A request to the coordinator of a state, with a state epoch and perhaps a start offset.
+#[derive(Debug, Clone, Copy)]
+pub enum Request {
+    Initialize(i32, Option<i64>),
+    Write(i32, Option<i64>),
+    Delete(i32),
+}
+
 pub(super) struct World {
     pub bench: Bench,
     pub image: Image,
     /// The durable state: the epoch and the start offset of each partition.
     pub states: BTreeMap<TopicIdPartition, (i32, Option<i64>)>,
+    /// The requests so far. Each may arrive at any later time, for the first time or again.
+    pub sent: Vec<(TopicIdPartition, Request)>,
     /// The jobs that nobody has begun.
     jobs: VecDeque<Arc<StateJob>>,
 }
@@ -46,7 +57,8 @@ impl World {
 
     pub fn with(config: GroupConfig, topics: &[(&str, i32)]) -> Self {
         let (bench, image) = (Bench::with(config), Image::default());
-        let mut world = Self { bench, image, states: BTreeMap::new(), jobs: VecDeque::new() };
+        let (states, sent, jobs) = Default::default();
+        let mut world = Self { bench, image, states, sent, jobs };
         topics.iter().for_each(|(name, count)| world.topic(name, *count));
         world
     }
@@ -106,33 +118,64 @@ impl World {
     pub fn carry_out(&mut self, job: Arc<StateJob>, mut successes: usize) -> JobOutcome {
         let (mut failed, mut found_epoch) = (BTreeMap::new(), 0);
         let deletions = job.delete.iter().map(|one| (*one, None));
-        let starts = job.initialize.iter().map(|(one, start)| (*one, Some(start.map(|it| it.0))));
+        let starts = job.initialize.iter().map(|(one, start)| (*one, Some(*start)));
+        let mut has_stopped = !self.bench.machine.awaits(&job);
         for (one, start) in deletions.chain(starts) {
-            if successes == 0 || !self.bench.machine.awaits(&job) {
+            if has_stopped {
                 failed.insert(one, ErrorCode::CoordinatorNotAvailable);
                 continue;
             }
-            successes -= 1;
-            let Some(start) = start else {
-                match self.states.get(&one).filter(|(epoch, _)| *epoch >= job.state_epoch.0) {
-                    Some((epoch, _)) => {
-                        found_epoch = found_epoch.max(*epoch);
-                        failed.insert(one, ErrorCode::FencedStateEpoch);
-                        successes = 0;
-                    }
-                    None => _ = self.states.remove(&one),
+            let (epoch, start_offset) = self.states.get(&one).copied().unwrap_or_default();
+            let (state_epoch, start_offset) = (StateEpoch(epoch), start_offset.map(Offset));
+            let found = ShareStateSummary { state_epoch, start_offset, ..Default::default() };
+            let step = start.map(|wanted| job.initialization(wanted, &found));
+            let request = match step {
+                None => Some(Request::Delete(job.state_epoch.0)),
+                Some(Initialization::StartAt(offset)) => {
+                    Some(Request::Initialize(job.state_epoch.0, offset.map(|it| it.0)))
                 }
-                continue;
+                Some(Initialization::Keep | Initialization::Fenced) => None,
             };
-            let found = self.states.get(&one).map(|(epoch, _)| *epoch);
-            found_epoch = found_epoch.max(found.unwrap_or(0));
-            if job.resets && found.is_some_and(|epoch| epoch >= job.state_epoch.0) {
+            // A reset that has failed may still take effect, as its operator knows.
+            if successes > 0 || !job.resets {
+                self.sent.extend(request.map(|request| (one, request)));
+            }
+            if successes == 0 {
+                failed.insert(one, ErrorCode::CoordinatorNotAvailable);
+                has_stopped = true;
+                continue;
+            }
+            successes -= 1;
+            let is_fenced = step == Some(Initialization::Fenced)
+                || request.is_some_and(|request| !self.receive(one, request));
+            if is_fenced {
                 failed.insert(one, ErrorCode::FencedStateEpoch);
-            } else if job.resets || found.is_none() {
-                self.states.insert(one, (job.state_epoch.0, start));
+                has_stopped = start.is_none();
+            }
+            if is_fenced || start.is_some() {
+                found_epoch = found_epoch.max(epoch);
             }
         }
         JobOutcome { job, failed, found_epoch: StateEpoch(found_epoch) }
+    }
+
+    /// Changes a state as its coordinator does. Returns false if the request is fenced.
+    pub fn receive(&mut self, one: TopicIdPartition, request: Request) -> bool {
+        match (request, self.states.get(&one).copied()) {
+            (Request::Delete(epoch), Some((own, _))) if own >= epoch => return false,
+            (Request::Delete(_), _) => _ = self.states.remove(&one),
+            (
+                Request::Initialize(epoch, start) | Request::Write(epoch, start),
+                Some((own, before)),
+            ) if own == epoch => {
+                self.states.insert(one, (epoch, start.max(before)));
+            }
+            (Request::Initialize(epoch, start), found) if found.is_none_or(|it| it.0 < epoch) => {
+                self.states.insert(one, (epoch, start));
+            }
+            (Request::Initialize(..) | Request::Write(..), _) => return false,
+        }
+        true
     }
 
     pub fn report(&mut self, outcome: JobOutcome) {
