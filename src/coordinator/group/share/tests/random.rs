@@ -80,25 +80,23 @@ impl Run {
         }
     }
 
-    /// Delivers an earlier request. Writes are many, so half of the time it is another kind.
+    /// Delivers about half of all earlier requests, so that each meets many states.
     fn deliver_late(&mut self) {
-        let writes = self.below(2) == 0;
-        let mut sent = self.world.sent.clone();
-        sent.retain(|(_, request)| matches!(request, Request::Write(..)) == writes);
-        if !sent.is_empty() {
-            let (one, request) = sent[self.below(sent.len())];
-            self.world.receive(one, request);
+        for (one, request) in self.world.sent.clone() {
+            if self.below(2) == 0 {
+                self.world.receive(one, request);
+            }
         }
     }
 
     fn step(&mut self) {
         let (member, topic) = (MEMBERS[self.below(3)], TOPICS[self.below(3)]);
         let count = self.world.image.topic(topic).map_or(0, |topic| topic.partitions.len());
-        match self.below(28) {
+        match self.below(30) {
             0..=3 => self.heartbeat(member, None),
             4 => self.heartbeat(member, Some(&[topic])),
             5 => drop(self.world.says(beat(member, -1))),
-            6 => MEMBERS.iter().for_each(|member| drop(self.world.says(beat(member, -1)))),
+            6 => self.leave_all(),
             7..=9 => self.operate(topic),
             10 if count > 2 => {
                 let id = self.world.partition(topic, 0).topic_id;
@@ -121,8 +119,24 @@ impl Run {
                 self.world.bench.log = self.world.bench.compacted();
                 self.world.fail_over();
             }
+            // An operator who prepares the group, so that the request is not refused.
+            21..=23 => {
+                self.leave_all();
+                self.report_all();
+                self.world.work();
+                self.operate(topic);
+            }
+            24 | 25 => {
+                self.report_all();
+                self.world.work();
+            }
             _ => self.deliver_late(),
         }
+    }
+
+    fn leave_all(&mut self) {
+        MEMBERS.iter().for_each(|member| drop(self.world.says(beat(member, -1))));
+        self.epochs.clear();
     }
 
     fn report_all(&mut self) {
