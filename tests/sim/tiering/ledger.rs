@@ -1,16 +1,20 @@
 //! All batches that any leader of one partition has written, committed or not. Leader epochs select the
 //! batches of one log from them, so the ledger also holds across an unclean election.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::Bytes;
-use ottla_log::Log;
+use ottla_log::{IncidentKind, Log};
 use ottla_record::{BatchHeader, batches};
 use ottla_types::{LeaderEpoch, Offset};
 
 /// The most batches that an idempotent producer has in flight.
 const MAX_IN_FLIGHT: usize = 5;
+
+/// A part of the reason with which a log gives offsets up. Other lost records are fetched again.
+const GIVEN_UP: &str = "no replica offers a whole log";
 
 /// Leader epochs, each with its first offset. Oldest first.
 pub type Epochs = Vec<(LeaderEpoch, Offset)>;
@@ -22,6 +26,8 @@ pub struct Ledger {
     ends: BTreeMap<LeaderEpoch, Offset>,
     /// The epochs of each leader's log when it was first seen to lead.
     reigns: BTreeMap<LeaderEpoch, Epochs>,
+    /// The offsets that a leader has lost with its files, each with that leader's epoch. None was stable.
+    gaps: Vec<(LeaderEpoch, Range<Offset>)>,
     /// The highest last stable offset that any replica has had.
     pub stable: Offset,
     /// The highest log start that any replica has had.
@@ -46,6 +52,10 @@ impl Ledger {
             let known = self.ends.get(epoch).copied().unwrap_or_default();
             let mut from = known.max(*start).max(log.local_log_start_offset());
             while from < end {
+                if self.is_in_gap(*epoch, from) {
+                    from = from.plus(1);
+                    continue;
+                }
                 let read = log.read(from, end, 1 << 20, true).ok();
                 let read = read.and_then(|slice| headers(&slice.records).ok());
                 let Some(read) = read.filter(|read| !read.is_empty()) else { return false };
@@ -65,7 +75,30 @@ impl Ledger {
 
     /// Notes the log of a leader.
     pub fn note_leader(&mut self, epoch: LeaderEpoch, log: &Log) {
-        self.reigns.entry(epoch).or_insert_with(|| log.epoch_starts());
+        if let Entry::Vacant(reign) = self.reigns.entry(epoch) {
+            reign.insert(log.epoch_starts());
+            for incident in log.incidents() {
+                if incident.kind == IncidentKind::Lost && incident.reason.contains(GIVEN_UP) {
+                    self.note_gap(epoch, incident.from..incident.to);
+                }
+            }
+        }
+    }
+
+    /// Excuses no stable record: another replica or the bucket has those.
+    fn note_gap(&mut self, leader_epoch: LeaderEpoch, offsets: Range<Offset>) {
+        self.gaps.push((leader_epoch, offsets.start.max(self.stable)..offsets.end));
+    }
+
+    /// True if a log may have nothing at `offset` of that epoch, or only the batch that bridges a gap.
+    fn is_in_gap(&self, epoch: LeaderEpoch, offset: Offset) -> bool {
+        self.gaps.iter().any(|(leader_epoch, gap)| epoch < *leader_epoch && gap.contains(&offset))
+    }
+
+    /// True if nothing is due between `from` and `batch`.
+    pub fn is_first_from(&self, from: Offset, batch: &BatchHeader) -> bool {
+        let epoch = batch.partition_leader_epoch;
+        (from.0..batch.base_offset.0).all(|at| self.is_in_gap(epoch, Offset(at)))
     }
 
     pub fn newest_reign(&self) -> LeaderEpoch {
@@ -92,6 +125,10 @@ impl Ledger {
         let (mut all, mut at) = (Vec::new(), offsets.start);
         while at < offsets.end {
             let epoch = epochs.iter().rfind(|(_, start)| *start <= at).map(|(epoch, _)| *epoch);
+            if epoch.is_some_and(|epoch| self.is_in_gap(epoch, at)) {
+                at = at.plus(1);
+                continue;
+            }
             let found = epoch.and_then(|epoch| {
                 let (_, last) =
                     self.batches.range((epoch, Offset::ZERO)..=(epoch, at)).next_back()?;
@@ -109,7 +146,9 @@ impl Ledger {
         let (Some(first), Some(last)) = (found.first(), found.last()) else { return Ok(()) };
         let due = self.of_leader(epoch, first.base_offset..last.next_offset())?;
         // Batches below the leader's log start are not known to be its own.
-        let differs = found.iter().rev().zip(due.iter().rev()).find(|(found, due)| found != due);
+        let found =
+            found.iter().filter(|it| !self.is_in_gap(it.partition_leader_epoch, it.base_offset));
+        let differs = found.rev().zip(due.iter().rev()).find(|(found, due)| found != due);
         match differs {
             None => Ok(()),
             Some((found, due)) => Err(format!(
@@ -143,5 +182,18 @@ impl Ledger {
     pub fn bytes_from(&self, offset: Offset) -> usize {
         let later = self.batches.values().filter(|batch| batch.next_offset() > offset);
         later.map(BatchHeader::size_bytes).sum()
+    }
+}
+
+#[test]
+fn gap_excuses_only_earlier_epochs_and_no_stable_record() {
+    let mut ledger = Ledger { stable: Offset(5), ..Ledger::default() };
+    ledger.note_gap(LeaderEpoch(8), Offset(3)..Offset(9));
+    let select = |epoch, from, to| {
+        ledger.select(&[(LeaderEpoch(epoch), Offset::ZERO)], Offset(from)..Offset(to))
+    };
+    assert_eq!(select(6, 5, 9), Ok(Vec::new()));
+    for (epoch, from, to) in [(6, 4, 9), (6, 5, 10), (8, 5, 9)] {
+        assert!(select(epoch, from, to).is_err(), "{from} to {to} in {epoch}");
     }
 }

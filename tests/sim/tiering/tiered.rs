@@ -1,7 +1,6 @@
 //! One tiered partition through the run: its batches, its finished objects and its replicas.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -145,7 +144,13 @@ impl Tiered {
         let data_bytes = usize::try_from(segment.data_bytes).unwrap_or(0);
         let batches = ledger::headers(&object.slice(..data_bytes))?;
         let offsets = batches.first().zip(batches.last());
-        let offsets = offsets.map(|(first, last)| first.base_offset..last.next_offset());
+        let offsets = offsets.map(|(first, last)| {
+            let start = match self.ledger.is_first_from(segment.start_offset, first) {
+                true => first.base_offset.min(segment.start_offset),
+                false => first.base_offset,
+            };
+            start..last.next_offset()
+        });
         if offsets != Some(segment.offsets()) {
             return Err(format!("has the offsets {offsets:?}"));
         }
@@ -194,8 +199,10 @@ impl Tiered {
         match answer {
             Observed::Records(from, records) => {
                 let batches = ledger::headers(records).map_err(|what| format!("gives {what}"))?;
-                let covers = |offsets: Range<Offset>| offsets.contains(from);
-                if !batches.first().is_some_and(|it| covers(it.base_offset..it.next_offset())) {
+                let covers = |it: &BatchHeader| {
+                    *from < it.next_offset() && self.ledger.is_first_from(*from, it)
+                };
+                if !batches.first().is_some_and(covers) {
                     return Err(format!("gives {:?} for {from}", batches.first()));
                 }
                 self.ledger.check(epoch, &batches).map_err(|what| format!("gives {what}"))
