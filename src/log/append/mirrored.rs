@@ -87,11 +87,8 @@ impl Log {
         }
         let known = batches.partition_point(|batch| batch.header.next_offset() <= log_end);
         let batches = &batches[known..];
-        match (batches.first().map(|first| &first.header), unfit) {
-            (Some(first), _) if first.base_offset < log_end => {
-                let (base_offset, last_offset) = (first.base_offset, first.last_offset());
-                return Err(UnfitBatch::Overlaps { base_offset, last_offset, log_end }.into());
-            }
+        check_overlap(batches, log_end)?;
+        match (batches.first(), unfit) {
             (Some(_), _) => self.write_mirrored(&mut writer, batches, epoch)?,
             (None, Some(unfit)) => return Err(unfit.into()),
             // Otherwise the source's start may lie within a batch that is still to come.
@@ -107,6 +104,14 @@ impl Log {
             size_bytes: batches.iter().map(|batch| batch.bytes.len()).sum(),
             records: batches.iter().map(records).sum(),
         })
+    }
+
+    /// Looks for the difference between the two logs that [`Log::append_mirrored`] would find, and changes nothing.
+    ///
+    /// # Errors
+    /// This log ends within one of the source's batches.
+    pub fn check_mirrored(&self, fetched: &SourceRecords) -> Result<(), UnfitBatch> {
+        check_overlap(&fit_batches(fetched).0, self.log_end_offset())
     }
 
     /// Appends a marker that aborts each open transaction.
@@ -251,6 +256,16 @@ fn fit_batches(fetched: &SourceRecords) -> (Vec<Batch>, Option<UnfitBatch>) {
                 return (batches, Some(unfit));
             }
         }
+    }
+}
+
+fn check_overlap(batches: &[Batch], log_end: Offset) -> Result<(), UnfitBatch> {
+    match batches.iter().map(|it| &it.header).find(|it| it.next_offset() > log_end) {
+        Some(next) if next.base_offset < log_end => {
+            let (base_offset, last_offset) = (next.base_offset, next.last_offset());
+            Err(UnfitBatch::Overlaps { base_offset, last_offset, log_end })
+        }
+        Some(_) | None => Ok(()),
     }
 }
 

@@ -182,9 +182,7 @@ impl Partition {
         fetched: &SourceRecords,
     ) -> Result<MirrorPosition, MirrorError> {
         self.check_takes_from_source(&self.role.read(), leader_epoch)?;
-        if fetched.log_start >= Offset::ZERO {
-            self.intake.lock().source_start = fetched.log_start;
-        }
+        self.accept_source_start(leader_epoch, fetched).await?;
         // This comes first too: it makes room on a full disk, and empties the log before a gap.
         self.follow_source_start().await?;
         if !fetched.records.is_empty() || fetched.log_start > self.log().log_end_offset() {
@@ -272,6 +270,26 @@ impl Partition {
             // The next append tries again.
             tracing::warn!(partition = %self.topic_partition, %error, "cannot reach the mirrored end");
         }
+    }
+
+    /// A partition that halts keeps its records, as they may be only here. So a later start counts neither if it comes with
+    /// a difference, nor if a successor may have found one.
+    async fn accept_source_start(
+        &self,
+        leader_epoch: LeaderEpoch,
+        fetched: &SourceRecords,
+    ) -> Result<(), MirrorError> {
+        let accepted = self.intake.lock().source_start.max(self.log().log_start_offset());
+        if fetched.log_start > accepted {
+            self.log().check_mirrored(fetched)?;
+            if !self.confirm_leader_epoch(leader_epoch).await {
+                return Err(MirrorError::NotLeader);
+            }
+        }
+        if fetched.log_start >= Offset::ZERO {
+            self.intake.lock().source_start = fetched.log_start;
+        }
+        Ok(())
     }
 
     /// Deletes what the source has deleted, as DeleteRecords would: only committed records.

@@ -197,6 +197,8 @@ pub(super) struct NodeWorld {
     settings: TopicConfig,
     pub(super) session: Mutex<Session>,
     pub(super) is_stopping: Mutex<bool>,
+    /// True if the controller confirms none of its leader epochs.
+    pub(super) is_deposed: Mutex<bool>,
     /// In bytes a second.
     replication_rate: AtomicU64,
     moving_rate: AtomicU64,
@@ -239,7 +241,7 @@ impl ReplicaHost for NodeWorld {
         _: ottla_types::TopicIdPartition,
         _: LeaderEpoch,
     ) -> BoxFuture<'static, bool> {
-        Box::pin(std::future::ready(self.is_live()))
+        Box::pin(std::future::ready(self.is_live() && !*self.is_deposed.lock()))
     }
 
     fn began_without_metadata(&self) -> bool {
@@ -384,6 +386,7 @@ impl Cluster {
             settings: self.settings.clone(),
             session: Mutex::new(Session::Live),
             is_stopping: Mutex::new(false),
+            is_deposed: Mutex::new(false),
             began_without_metadata: self.gives_metadata_up,
             replication_rate: AtomicU64::new(1),
             moving_rate: AtomicU64::new(u64::MAX),

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use super::cluster::{Cluster, POLLING, batch, eventually, idempotent, orders, settings};
 use super::tombstones::{offsets_on, rot};
 use crate::{MirrorError, MirrorPosition, Sealing, SourceRecords};
+use ottla_log::UnfitBatch;
 use ottla_metadata::{MirrorPhase, MirroredTopic};
 use ottla_record::{BatchBuilder, EndTransactionMarker, TransactionEnd, assign};
 use ottla_types::{
@@ -182,6 +183,38 @@ async fn rule_mirrors_every_replica_follows_the_sources_log_start() {
         };
         eventually("all to follow", || (1..=3).all(has_followed)).await;
     }
+}
+
+/// A mirror whose offsets 0 to 4 are committed.
+async fn with_five_records() -> Cluster {
+    let cluster = mirroring(3).await;
+    mirror(&cluster, 1, &answer(0, 0, batch(5))).await.unwrap();
+    eventually("the commit", || cluster.log_on(1).high_watermark() == Offset(5)).await;
+    cluster
+}
+
+#[tokio::test]
+async fn rule_mirrors_response_that_shows_a_difference_deletes_nothing() {
+    for source_start in [5, 6] {
+        let cluster = with_five_records().await;
+        let refused = mirror(&cluster, 1, &answer(source_start, 4, batch(3))).await;
+        let is_overlap = matches!(refused, Err(MirrorError::Unfit(UnfitBatch::Overlaps { .. })));
+        assert!(is_overlap, "{refused:?}");
+        enter(&cluster, 1, MirrorPhase::Sealing { seal: 1, is_forced: true }).await;
+        sealed(&cluster, 1).await;
+        assert_eq!(cluster.log_on(1).log_start_offset(), Offset::ZERO);
+    }
+}
+
+#[tokio::test]
+async fn rule_mirrors_deposed_leader_does_not_follow_the_sources_log_start() {
+    let cluster = with_five_records().await;
+    *cluster.node(1).world.is_deposed.lock() = true;
+    let fetched = answer(5, 5, batch(1));
+    assert_eq!(mirror(&cluster, 1, &fetched).await, Err(MirrorError::NotLeader));
+    assert_eq!(cluster.log_on(1).log_start_offset(), Offset::ZERO);
+    *cluster.node(1).world.is_deposed.lock() = false;
+    assert_eq!(mirror(&cluster, 1, &fetched).await.unwrap().log_start, Offset(5));
 }
 
 #[tokio::test]
