@@ -105,19 +105,22 @@ impl Tiered {
         Ok(())
     }
 
-    /// A leader may move its log start in the step in which a reassignment takes its replica away. Nobody else has that
-    /// start then, but the deletion of the objects below it can still be committed.
+    /// A leader may move its log start in the step in which its disk fails, it dies, or a reassignment takes its replica away.
+    /// Nobody else has that start then, but the deletion of the objects below it can still be committed.
     pub fn look_at_former_leaders(
         &mut self,
         replicas: &[NodeId],
         moment: &Moment<'_>,
     ) -> Result<(), String> {
         for (node, log) in std::mem::take(&mut self.led) {
-            if !replicas.contains(&NodeId(node)) && log.log_start_offset() > self.ledger.start {
-                // Its files may be gone already. The start is judged all the same: no later step shows it.
+            if log.log_start_offset() > self.ledger.start {
+                // Its files may be gone already. A start that cannot be justified then excuses no deletion.
                 self.ledger.learn(&log);
-                self.check_start(&log, moment)
-                    .map_err(|what| format!("n{node}: {} {what}", self.name))?;
+                let judged = self.check_start(&log, moment);
+                // A later step shows the start only if the node is still a replica.
+                if !replicas.contains(&NodeId(node)) {
+                    judged.map_err(|what| format!("n{node}: {} {what}", self.name))?;
+                }
             }
             if Arc::strong_count(&log) > 1 {
                 self.led.insert(node, log);
