@@ -337,6 +337,8 @@ impl Ticket {
             }
         } else if fetched.high_watermark > from {
             self.got_nothing(&mut progress, round);
+            // The batch that is missing may show that the logs differ, so the source's start waits for it.
+            return None;
         } else {
             progress.succeed();
             progress.reach(from);

@@ -237,6 +237,22 @@ async fn difference_is_found_before_a_last_batch_that_the_source_has_compacted()
 }
 
 #[tokio::test]
+async fn partitions_that_overlap_keep_their_records_although_a_response_has_room_for_one() {
+    let world = World::new(NEWEST, vec![five_records(); 3]).await;
+    world.caught_up(5).await;
+    let mut diverged = five_records();
+    diverged.elect(3);
+    diverged.push(&["x", "y", "z"]);
+    diverged.start = 5;
+    world.source.state().fetch_max_bytes = Some(1);
+    world.source.state().logs = vec![diverged; 3];
+    world.problem(true, "the two logs differ").await;
+    let statuses = world.node.server().mirror_fetcher().unwrap().statuses();
+    assert_eq!(Vec::from_iter(statuses.iter().map(|it| it.log_start.0)), [0; 3]);
+    world.node.stop().await;
+}
+
+#[tokio::test]
 async fn halt_outlasts_the_deletion_of_its_evidence_and_ends_with_equal_records() {
     let world = World::new(NEWEST, vec![five_records()]).await;
     world.caught_up(5).await;
