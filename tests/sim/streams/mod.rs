@@ -39,6 +39,7 @@ use ottla_coordinator::shards::partition_of;
 use ottla_log::Log;
 use ottla_metadata::Image;
 use ottla_metadata::topic_name::CONSUMER_OFFSETS;
+use ottla_replication::Partition;
 use ottla_types::{Offset, TopicPartition};
 use parking_lot::Mutex;
 use turmoil::Sim;
@@ -131,7 +132,10 @@ impl Application {
         let cluster = &mut scene.cluster;
         cluster.coordinator =
             image.partition(&self.partition).and_then(|it| Some((it.leader?.0, it.leader_epoch)));
-        if !scene.is_ending || !is_whole(machines, image) {
+        // Rule `tombstones`: the source of a repair keeps them for as long as the operator's patience lasts.
+        let waits_for_repair = cluster.awaits_compaction
+            && replicas_of(machines, &self.partition).any(|it| it.is_source_of_repair());
+        if !scene.is_ending || !is_whole(machines, image) || waits_for_repair {
             cluster.troubled_at = now;
         }
         // A delete horizon from a clock that was far ahead outlasts the run.
@@ -182,9 +186,15 @@ impl Application {
     }
 }
 
+fn replicas_of(
+    machines: &[Arc<Machine>],
+    partition: &TopicPartition,
+) -> impl Iterator<Item = Arc<Partition>> {
+    machines.iter().filter_map(|machine| machine.server()?.replicas()?.partition(partition).ok())
+}
+
 fn logs_of(machines: &[Arc<Machine>], partition: &TopicPartition) -> Vec<Arc<Log>> {
-    let replica = |machine: &Arc<Machine>| machine.server()?.replicas()?.partition(partition).ok();
-    machines.iter().filter_map(replica).map(|replica| replica.log()).collect()
+    replicas_of(machines, partition).map(|replica| replica.log()).collect()
 }
 
 fn is_whole(machines: &[Arc<Machine>], image: &Image) -> bool {
