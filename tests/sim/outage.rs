@@ -1,13 +1,13 @@
 //! The verdict on liveness: a minority of the nodes keeps its faults for good, and the others have to serve.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_log::Log;
 use ottla_metadata::{Image, Partition};
 use ottla_protocol::messages::create_topics::{CreatableReplicaAssignment, CreatableTopic};
-use ottla_types::{NodeId, TopicPartition};
+use ottla_types::{ErrorCode, NodeId, TopicPartition};
 use parking_lot::Mutex;
 use turmoil::Sim;
 
@@ -25,6 +25,9 @@ const PROBE: &str = "probe";
 /// Longer than `replica.lag.time.max.ms`, after which a leader gives up a follower.
 const PATIENCE: Duration = Duration::from_secs(50);
 
+/// The default of `message.timestamp.after.max.ms`.
+const TIMESTAMP_AFTER_MAX_MS: i64 = 3_600_000;
+
 const AGAIN: Duration = Duration::from_millis(50);
 
 pub struct Outage {
@@ -38,6 +41,8 @@ pub struct Outage {
 struct Progress {
     /// The partitions that have acknowledged a record with acks=all.
     written: BTreeSet<TopicPartition>,
+    /// Why the last write to a partition has failed.
+    errors: BTreeMap<TopicPartition, String>,
     is_over: bool,
 }
 
@@ -91,10 +96,30 @@ impl Outage {
             } else if !is_available(partition, min_isr) {
                 return Err(format!("{name} is not available: {partition:?}"));
             } else if is_probed && !self.progress.lock().written.contains(&name) {
-                return Err(format!("{name} takes no records: {partition:?}"));
+                let error = self.progress.lock().errors.get(&name).cloned().unwrap_or_default();
+                let is_too_new = error == format!("{:?}", ErrorCode::InvalidTimestamp);
+                if !(is_too_new && self.leader_cannot_learn_the_time(machines, partition)) {
+                    return Err(format!("{name} takes no records ({error}): {partition:?}"));
+                }
             }
         }
         Ok(())
+    }
+
+    /// True if the leader's clock stays too far behind for the clients' timestamps, and a healed node doubts the jump that
+    /// corrected its own. That lasts a day, so most nodes may report the wrong time. Kafka refuses such records in any case.
+    fn leader_cannot_learn_the_time(
+        &self,
+        machines: &[Arc<Machine>],
+        partition: &Partition,
+    ) -> bool {
+        let (faulty, healed): (Vec<_>, Vec<_>) =
+            machines.iter().partition(|it| self.faulty.contains(&it.id));
+        let leader = faulty.iter().find(|it| partition.leader == Some(NodeId(it.id)));
+        let mut servers = healed.iter().filter_map(|it| it.server());
+        leader
+            .is_some_and(|it| it.skew.ahead_ms(self.around.trace.now()) <= -TIMESTAMP_AFTER_MAX_MS)
+            && servers.any(|it| it.controller().clock_jump().is_some())
     }
 
     /// True if the partition has too few other replicas, or if only faulty nodes may have all its records.
@@ -146,7 +171,10 @@ async fn probe(
         if !progress.lock().written.contains(&name) {
             match produce::write(&around, &mut client, &mut author, topic, index).await {
                 Ok(()) => _ = progress.lock().written.insert(name),
-                Err(_) => client.forget(topic),
+                Err(error) => {
+                    progress.lock().errors.insert(name, error);
+                    client.forget(topic);
+                }
             }
         }
         tokio::time::sleep(AGAIN).await;
