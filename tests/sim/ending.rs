@@ -82,6 +82,18 @@ pub fn newest_image(machines: &[Arc<Machine>]) -> Option<Arc<Image>> {
     servers.map(|server| server.controller().metadata().image()).max_by_key(|image| image.offset())
 }
 
+/// The partition's replicas on the nodes that run.
+pub fn replicas_of(
+    machines: &[Arc<Machine>],
+    partition: &TopicPartition,
+) -> impl Iterator<Item = Arc<Partition>> {
+    machines.iter().filter_map(|machine| machine.server()?.replicas()?.partition(partition).ok())
+}
+
+pub fn logs_of(machines: &[Arc<Machine>], partition: &TopicPartition) -> Vec<Arc<Log>> {
+    replicas_of(machines, partition).map(|replica| replica.log()).collect()
+}
+
 impl<'a> Known<'a> {
     fn look(machines: &'a [Arc<Machine>]) -> Result<Known<'a>, String> {
         Ok(Known { machines, image: newest_image(machines).ok_or("nobody runs")? })

@@ -1,17 +1,16 @@
 //! The verdict on liveness: a minority of the nodes keeps its faults for good, and the others have to serve.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_log::Log;
 use ottla_metadata::{Image, Partition};
 use ottla_protocol::messages::create_topics::{CreatableReplicaAssignment, CreatableTopic};
 use ottla_types::{ErrorCode, NodeId, TopicPartition};
 use parking_lot::Mutex;
 use turmoil::Sim;
 
-use crate::ending;
+use crate::ending::{self, logs_of};
 use crate::workload::produce::{self, Author};
 use crate::workload::{Surroundings, TOPIC, admin};
 use crate::world::machine::Machine;
@@ -25,9 +24,6 @@ const PROBE: &str = "probe";
 /// Longer than `replica.lag.time.max.ms`, after which a leader gives up a follower.
 const PATIENCE: Duration = Duration::from_secs(50);
 
-/// The default of `message.timestamp.after.max.ms`.
-const TIMESTAMP_AFTER_MAX_MS: i64 = 3_600_000;
-
 const AGAIN: Duration = Duration::from_millis(50);
 
 pub struct Outage {
@@ -39,10 +35,8 @@ pub struct Outage {
 
 #[derive(Debug, Default)]
 struct Progress {
-    /// The partitions that have acknowledged a record with acks=all.
-    written: BTreeSet<TopicPartition>,
-    /// Why the last write to a partition has failed.
-    errors: BTreeMap<TopicPartition, String>,
+    /// How the last write with acks=all to each partition has ended.
+    writes: BTreeMap<TopicPartition, Result<(), String>>,
     is_over: bool,
 }
 
@@ -88,17 +82,18 @@ impl Outage {
             let is_probed = name.topic.as_str() == PROBE
                 || (name.topic.as_str() == TOPIC && index.0 < self.around.plan.partitions);
             let awaits_follower = lacks_object_list
-                && logs(machines, &name).any(|log| log.config().remote.is_enabled)
+                && logs_of(machines, &name).iter().any(|log| log.config().remote.is_enabled)
                 && partition.leader.is_some()
                 && partition.isr.len() < min_isr;
             if awaits_follower || self.is_needed(&image, partition, min_isr) {
                 continue;
             } else if !is_available(partition, min_isr) {
                 return Err(format!("{name} is not available: {partition:?}"));
-            } else if is_probed && !self.progress.lock().written.contains(&name) {
-                let error = self.progress.lock().errors.get(&name).cloned().unwrap_or_default();
+            }
+            let written = self.progress.lock().writes.get(&name).cloned();
+            if is_probed && let Err(error) = written.unwrap_or(Err("no answer".to_owned())) {
                 let is_too_new = error == format!("{:?}", ErrorCode::InvalidTimestamp);
-                if !(is_too_new && self.leader_cannot_learn_the_time(machines, partition)) {
+                if !(is_too_new && self.leader_cannot_learn_the_time(machines, &name, partition)) {
                     return Err(format!("{name} takes no records ({error}): {partition:?}"));
                 }
             }
@@ -111,14 +106,17 @@ impl Outage {
     fn leader_cannot_learn_the_time(
         &self,
         machines: &[Arc<Machine>],
+        name: &TopicPartition,
         partition: &Partition,
     ) -> bool {
         let (faulty, healed): (Vec<_>, Vec<_>) =
             machines.iter().partition(|it| self.faulty.contains(&it.id));
         let leader = faulty.iter().find(|it| partition.leader == Some(NodeId(it.id)));
         let mut servers = healed.iter().filter_map(|it| it.server());
-        leader
-            .is_some_and(|it| it.skew.ahead_ms(self.around.trace.now()) <= -TIMESTAMP_AFTER_MAX_MS)
+        let behind_ms = leader.map_or(0, |it| -it.skew.ahead_ms(self.around.trace.now()));
+        let behind = Duration::from_millis(u64::try_from(behind_ms).unwrap_or(0));
+        let limit = logs_of(machines, name).first().and_then(|it| it.config().timestamp_after_max);
+        limit.is_some_and(|limit| behind >= limit)
             && servers.any(|it| it.controller().clock_jump().is_some())
     }
 
@@ -138,12 +136,8 @@ fn is_available(partition: &Partition, min_isr: usize) -> bool {
 
 /// Returns the highest `min.insync.replicas` that a replica knows, but at most the replication factor.
 fn min_isr(machines: &[Arc<Machine>], name: &TopicPartition, partition: &Partition) -> usize {
-    let known = logs(machines, name).map(|log| log.config().min_isr);
+    let known = logs_of(machines, name).into_iter().map(|log| log.config().min_isr);
     known.max().unwrap_or(1).min(partition.factor())
-}
-
-fn logs(machines: &[Arc<Machine>], name: &TopicPartition) -> impl Iterator<Item = Arc<Log>> {
-    machines.iter().filter_map(|it| Some(it.server()?.replicas()?.partition(name).ok()?.log()))
 }
 
 async fn probe(
@@ -168,14 +162,12 @@ async fn probe(
         if progress.lock().is_over {
             break;
         }
-        if !progress.lock().written.contains(&name) {
-            match produce::write(&around, &mut client, &mut author, topic, index).await {
-                Ok(()) => _ = progress.lock().written.insert(name),
-                Err(error) => {
-                    progress.lock().errors.insert(name, error);
-                    client.forget(topic);
-                }
+        if progress.lock().writes.get(&name) != Some(&Ok(())) {
+            let written = produce::write(&around, &mut client, &mut author, topic, index).await;
+            if written.is_err() {
+                client.forget(topic);
             }
+            progress.lock().writes.insert(name, written);
         }
         tokio::time::sleep(AGAIN).await;
     }

@@ -39,11 +39,11 @@ use ottla_coordinator::shards::partition_of;
 use ottla_log::Log;
 use ottla_metadata::Image;
 use ottla_metadata::topic_name::CONSUMER_OFFSETS;
-use ottla_replication::Partition;
 use ottla_types::{Offset, TopicPartition};
 use parking_lot::Mutex;
 use turmoil::Sim;
 
+use crate::ending::{logs_of, replicas_of};
 use crate::invariants::Invariants;
 use crate::workload::Surroundings;
 use crate::world::machine::Machine;
@@ -184,17 +184,6 @@ impl Application {
         let scene = self.scene.lock();
         if scene.is_over { Ok(()) } else { Err(format!("the operator waits: {:?}", scene.awaited)) }
     }
-}
-
-fn replicas_of(
-    machines: &[Arc<Machine>],
-    partition: &TopicPartition,
-) -> impl Iterator<Item = Arc<Partition>> {
-    machines.iter().filter_map(|machine| machine.server()?.replicas()?.partition(partition).ok())
-}
-
-fn logs_of(machines: &[Arc<Machine>], partition: &TopicPartition) -> Vec<Arc<Log>> {
-    replicas_of(machines, partition).map(|replica| replica.log()).collect()
 }
 
 fn is_whole(machines: &[Arc<Machine>], image: &Image) -> bool {
