@@ -12,7 +12,7 @@ use crate::{
     OpenError, ReadMode,
 };
 use ottla_record::{BatchBuilder, EndTransactionMarker, Record, batches};
-use ottla_storage::{Catalog, CatalogError, InlineOffload, MemoryCatalog, MemoryDisk};
+use ottla_storage::{Catalog, CatalogError, Disk, InlineOffload, MemoryCatalog, MemoryDisk};
 use ottla_topic_config::TopicConfig;
 use ottla_types::clock::ManualClock;
 use ottla_types::random::{SeededRandom, next_mixed};
@@ -230,4 +230,21 @@ pub fn settle(directory: &LogDirectory, log: &Log) {
         log.roll(&mut log.writer.lock(), log.log_end_offset()).unwrap();
     }
     directory.checkpoint_blocking().unwrap();
+}
+
+/// The base offsets of the batches in the log's `.damaged` files.
+pub fn batches_set_aside(world: &World, log: &Log) -> Vec<i64> {
+    let mut names: Vec<_> =
+        world.disk.list(log.path()).unwrap().into_iter().map(|file| file.name).collect();
+    names.retain(|name| name.ends_with(".damaged"));
+    names.sort();
+    let mut kept = Vec::new();
+    for name in names {
+        let mut bytes = world.disk.read(&log.path().join(name)).unwrap().into();
+        while let Ok(batch) = ottla_record::Batch::split_from(&mut bytes) {
+            batch.verify_crc().unwrap();
+            kept.push(batch.header.base_offset.0);
+        }
+    }
+    kept
 }

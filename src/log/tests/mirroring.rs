@@ -364,3 +364,41 @@ fn rule_promotion_compaction_tells_apart_the_transactions_of_one_id_on_both_side
     let records: Vec<_> = data.flat_map(|batch| batch.records().unwrap()).collect();
     assert_eq!(offsets(&records), [2, 8, 11]);
 }
+
+/// A mirrored log of 30 batches of three records, in several segments.
+fn ninety_records(world: &World) -> (Arc<LogDirectory>, Arc<Log>) {
+    let (directory, log) = mirrored_log(world);
+    log.set_config(small_segments());
+    (0..90).step_by(3).for_each(|offset| mirror(&log, &[at(offset, batch(3))]));
+    assert!(log.segment_count() > 2);
+    (directory, log)
+}
+
+#[test]
+fn rule_mirrors_uncompared_records_outlast_appends_their_deletion_and_a_power_failure() {
+    for (log_start, offset) in [(0, 0), (6, 0), (0, 42), (0, 87)] {
+        let world = World::new();
+        let (_directory, log) = ninety_records(&world);
+        log.advance_log_start_blocking(Offset(log_start)).unwrap();
+        let first = offset.max(log_start);
+        let kept = log.set_aside_uncompared_blocking(Offset(offset), Offset(91)).unwrap();
+        assert_eq!(kept, Some(Offset(first)..Offset(90)));
+        mirror(&log, &[at(90, batch(1))]);
+        log.advance_log_start_blocking(Offset(91)).unwrap();
+
+        let world = world.crash(offset.cast_unsigned());
+        let _directory = world.open();
+        assert_eq!(batches_set_aside(&world, &log), Vec::from_iter((first..90).step_by(3)));
+    }
+}
+
+#[test]
+fn uncompared_records_past_their_retention_and_mere_markers_are_not_set_aside() {
+    let world = World::new();
+    let (_directory, log) = ninety_records(&world);
+    mirror(&log, &[at(90, marker(1, true, 0))]);
+    assert_eq!(log.set_aside_uncompared_blocking(Offset(90), Offset(91)).unwrap(), None);
+    world.clock.advance(log.config().deleted_after().unwrap() * 2);
+    assert_eq!(log.set_aside_uncompared_blocking(Offset::ZERO, Offset(91)).unwrap(), None);
+    assert_eq!(batches_set_aside(&world, &log), [0; 0]);
+}

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::world::*;
 use crate::{AppendOrigin, ReadError};
-use ottla_record::{Batch, BatchBuilder, EndTransactionMarker};
+use ottla_record::{BatchBuilder, EndTransactionMarker};
 use ottla_storage::{Disk, OpenMode};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
@@ -62,18 +62,7 @@ fn records_that_were_set_aside_outlast_the_truncation_and_a_power_failure() {
 
         let world = world.crash(offset.cast_unsigned());
         let _directory = world.open();
-        let mut names: Vec<_> =
-            world.disk.list(log.path()).unwrap().into_iter().map(|file| file.name).collect();
-        names.retain(|name| name.ends_with(".damaged"));
-        names.sort();
-        let mut kept = Vec::new();
-        for name in names {
-            let mut bytes = world.disk.read(&log.path().join(name)).unwrap().into();
-            while let Ok(batch) = Batch::split_from(&mut bytes) {
-                batch.verify_crc().unwrap();
-                kept.push(batch.header.base_offset.0);
-            }
-        }
+        let kept = batches_set_aside(&world, &log);
         assert_eq!(kept, (offset / 3 * 3..90).step_by(3).collect::<Vec<_>>());
     }
 }

@@ -45,11 +45,11 @@ impl Log {
         if self.writer.lock().outdated.iter().any(|it| it.end > end && it.epoch >= epoch) {
             return Ok(());
         }
-        // An offset below all segments keeps them without copying.
         let files = self.set_aside_as(
             &self.trimming.lock(),
             Offset::UNKNOWN,
             &format!("{OUTDATED}{epoch}-{end}"),
+            |_| true,
         )?;
         self.delete_outdated_below(end);
         self.writer.lock().outdated.extend(files.into_iter().filter_map(OutdatedFile::of));

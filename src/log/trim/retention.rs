@@ -81,6 +81,16 @@ impl Log {
         segments[..deletable].last().map_or(local, |last| last.next_offset().max(local))
     }
 
+    /// The offset at which the local records would start if `retention.ms` applied now.
+    pub(super) fn unexpired_start(&self) -> Offset {
+        let (segments, local) = (self.segments.load_full(), self.local_log_start_offset());
+        let age = self.config().deleted_after();
+        let limits = Limits { age, size_bytes: None, until: self.log_end_offset() };
+        let now = self.shared.clock.expiry_time();
+        let expired = now.map_or(0, |now| self.count_deletable(&segments, &limits, now));
+        segments[..expired].last().map_or(local, |last| last.next_offset().max(local))
+    }
+
     fn remove_local_copies(
         &self,
         trimming: &Trimming,

@@ -1,13 +1,14 @@
-//! Keeps the committed records that a truncation is about to remove. Their leader lacks them, so this may be the
-//! last copy.
+//! Keeps committed records of which this may be the last copy: those that a truncation is about to remove, and those that
+//! a mirror's source no longer shows.
 
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::error::StorageError;
+use crate::error::{ReadError, StorageError};
 use crate::partition_log::{Log, Trimming};
+use crate::segment::scan::Located;
 use crate::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX, ReadMode, Segment, file_name};
 use crate::shared::warn_of_damaged;
 use ottla_storage::{Disk, OpenMode, offload};
@@ -26,18 +27,67 @@ impl Log {
     /// As [`Log::set_aside_from`], on the caller's thread.
     pub(crate) fn set_aside_from_blocking(&self, offset: Offset) -> Result<(), StorageError> {
         let trimming = self.trimming.lock();
-        // Epoch and end tell this log from any other, so a second try finds the files of the first.
-        let epoch = self.latest_epoch().unwrap_or(LeaderEpoch::NONE);
-        self.set_aside_as(&trimming, offset, &format!("{epoch}-{}", self.log_end_offset()))
-            .map(drop)
+        // A truncation changes the segment that has `offset`, and only removes the later ones.
+        let is_removed = |segment: &Segment| segment.base_offset() > offset;
+        self.set_aside_as(&trimming, offset, &self.epoch_and_end(), is_removed).map(drop)
     }
 
-    /// Returns the files, which have `label` in their names.
+    /// As [`Log::set_aside_from`], for a log that goes on. Leaves out the segments past `retention.ms`, and returns the
+    /// offsets that it has kept. Keeps nothing if they have only markers and empty batches. The log is about to start at
+    /// `next_start`, so the segments below it need no room for a copy.
+    pub async fn set_aside_uncompared(
+        self: &Arc<Self>,
+        offset: Offset,
+        next_start: Offset,
+    ) -> Result<Option<Range<Offset>>, StorageError> {
+        let log = Arc::clone(self);
+        offload(&*self.shared.offload, move || {
+            log.set_aside_uncompared_blocking(offset, next_start)
+        })
+        .await?
+    }
+
+    pub(crate) fn set_aside_uncompared_blocking(
+        &self,
+        offset: Offset,
+        next_start: Offset,
+    ) -> Result<Option<Range<Offset>>, StorageError> {
+        let trimming = self.trimming.lock();
+        let offsets = offset.max(self.unexpired_start())..self.log_end_offset();
+        if !self.may_have_records_from(offsets.start) {
+            return Ok(None);
+        }
+        ottla_types::reached!("log: a mirror's uncompared records are set aside");
+        let removed_end = next_start.min(self.high_watermark()).min(self.active().base_offset());
+        let is_removed =
+            |it: &Segment| offsets.start <= it.base_offset() && it.next_offset() <= removed_end;
+        // Compaction may merge segments between two tries. The first file would then pass for all of them.
+        let label = format!("uncompared-{}-{}", self.segment_count(), self.epoch_and_end());
+        self.set_aside_as(&trimming, offsets.start, &label, is_removed)?;
+        Ok(Some(offsets))
+    }
+
+    fn may_have_records_from(&self, offset: Offset) -> bool {
+        let may_have = |found: Result<Located, ReadError>| {
+            found.map_or(true, |it| it.header.record_count > 0 && !it.header.is_control())
+        };
+        let segments = self.segments.load_full();
+        let mut later = segments.iter().filter(|it| it.next_offset() > offset);
+        later.any(|it| it.headers_from(offset, ReadMode::Blocking).any(may_have))
+    }
+
+    /// These tell this log from any other, so a second try finds the files of the first.
+    fn epoch_and_end(&self) -> String {
+        format!("{}-{}", self.latest_epoch().unwrap_or(LeaderEpoch::NONE), self.log_end_offset())
+    }
+
+    /// Returns the files, which have `label` in their names. A segment is linked instead of copied if it `is_unchanging`.
     pub(super) fn set_aside_as(
         &self,
         _trimming: &Trimming,
         offset: Offset,
         label: &str,
+        is_unchanging: impl Fn(&Segment) -> bool,
     ) -> Result<Vec<PathBuf>, StorageError> {
         self.check_open()?;
         let disk = &*self.shared.disk;
@@ -53,9 +103,7 @@ impl Log {
                 continue;
             }
             self.sync_segment(segment)?;
-            // A truncation changes the segment that has `offset`, and only removes the later ones.
-            let is_removed = segment.base_offset() > offset;
-            if !is_removed || disk.hard_link(segment.path(), &aside).is_err() {
+            if !is_unchanging(segment) || disk.hard_link(segment.path(), &aside).is_err() {
                 copy_aside(disk, segment, position..segment.size_bytes(), &aside)
                     .map_err(StorageError::io("write", &aside))?;
             }

@@ -205,7 +205,7 @@ impl Lane {
         let starts = link.list_offsets(&routes, ListOffset::EARLIEST).await?;
         for (ticket, start) in tickets.iter().zip(starts) {
             match start {
-                Ok(start) => ticket.located(start),
+                Ok(start) => ticket.located(start, link.tells_of_elections(&ticket.route)),
                 Err(code) => ticket.refused(code, &self.wants_routes),
             }
         }

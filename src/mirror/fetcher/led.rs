@@ -7,7 +7,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::lost_markers;
-use super::progress::{Halt, Progress, Step};
+use super::progress::{FRESH, Halt, Progress, Step};
 use crate::compare::{Difference, Scope, Tally, compare, whole_batches};
 use crate::link::{Fetched, Link, Route, refusal};
 use ottla_log::{Log, UnfitBatch};
@@ -17,7 +17,7 @@ use ottla_node::security::Notices;
 use ottla_record::{Batch, BatchHeader};
 use ottla_replication::{MirrorError, Partition, SourceRecords};
 use ottla_storage::{Offload, offload};
-use ottla_types::{Clock, ErrorCode, LeaderEpoch, Monotonic, Offset, TimestampMs};
+use ottla_types::{Clock, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TimestampMs};
 
 /// What people can do about logs that differ.
 const MEND: &str = "copy out the records that you need; then delete the topic here to mirror it anew, or \
@@ -25,6 +25,7 @@ const MEND: &str = "copy out the records that you need; then delete the topic he
 
 /// The parts of the node that all partitions use.
 pub struct Surroundings {
+    pub node_id: NodeId,
     pub clock: Arc<dyn Clock>,
     pub offload: Arc<dyn Offload>,
     pub notices: Arc<Notices>,
@@ -157,11 +158,14 @@ impl Ticket {
     }
 
     /// Takes the start of the source's log.
-    pub fn located(&self, start: Offset) {
+    pub fn located(&self, start: Offset, tells_of_elections: bool) {
         let Some(mut progress) = self.progress() else { return };
         progress.source_start = start;
         let Step::Locate { refused, was_copying } = self.step else { return };
         if start > refused && start >= self.log_end {
+            if !tells_of_elections {
+                progress.doubt_records();
+            }
             progress.copy_from(start, self.led.now());
         } else if was_copying {
             // Some releases of Kafka refuse a good offset while a segment rolls. A comparison tells.
@@ -179,8 +183,13 @@ impl Ticket {
 
     /// Takes a response without an error. Returns what is to be appended.
     pub async fn fetched(&self, fetched: Fetched, round: Round) -> Option<SourceRecords> {
+        let silence = self.progress()?.heard_ago(self.led.now());
         self.progress()?.hear(&fetched, self.led.now());
+        let may_hide_election = !round.tells_of_elections
+            && fetched.records.is_empty()
+            && silence.is_some_and(|it| it > FRESH);
         match self.step {
+            Step::Copy { .. } if may_hide_election => self.progress()?.restart(),
             Step::Copy { from } => return self.copy(from, fetched, round),
             Step::Compare => self.compare(&fetched, round).await,
             Step::Search { .. } => self.compare(&fetched, round).await,
@@ -249,6 +258,10 @@ impl Ticket {
         (progress.served_in, progress.is_starved) = (round.number, false);
         match compared {
             Ok(Ok(same)) => {
+                if same.tally.equal > 0 {
+                    let equal_end = same.source_batch.next_offset().min(end);
+                    progress.uncompared_from = progress.uncompared_from.map(|it| it.max(equal_end));
+                }
                 if self.step == Step::Compare {
                     if same.tally.equal > 0 {
                         self.led.lift(&mut progress, Halt::Diverged);
@@ -368,9 +381,53 @@ impl Ticket {
         }
     }
 
+    /// Keeps a copy of the records that the source has removed before they were compared. It may have lost them first, and
+    /// then its log start would delete their last copy. Once the log has changed, no leader could tell which they are.
+    ///
+    /// None if the log must not change.
+    async fn set_aside_uncompared(&self, source_start: Offset) -> Option<()> {
+        let log = self.led.partition.log();
+        let from = self.progress()?.uncompared_from.filter(|from| *from < log.log_end_offset());
+        let kept = match from {
+            // Just after a start, records that have long expired would be kept too.
+            Some(_) if self.led.around.clock.expiry_time().is_none() => {
+                let mut progress = self.progress()?;
+                progress.restart();
+                progress.wait(self.led.now(), || {
+                    "the nodes have not yet compared their clocks".to_owned()
+                });
+                return None;
+            }
+            Some(from) => log.set_aside_uncompared(from, source_start).await,
+            None => Ok(None),
+        };
+        match kept {
+            Ok(Some(offsets)) => {
+                self.led.announce(&format!(
+                    "keeps the offsets {} to {} in .damaged files on broker {}: the source removed \
+                     them before they were compared",
+                    offsets.start,
+                    offsets.end.plus(-1),
+                    self.led.around.node_id
+                ));
+            }
+            Ok(None) => {}
+            Err(error) => {
+                let reason = format!(
+                    "records that the source has removed may be only here, and cannot be set aside: \
+                     {error}"
+                );
+                self.progress()?.fail(self.led.now(), &reason);
+                return None;
+            }
+        }
+        self.progress()?.uncompared_from = None;
+        Some(())
+    }
+
     /// Appends what [`Ticket::with_lost_markers`] has returned.
     pub async fn append(&self, records: &SourceRecords) {
-        if self.progress().is_none() {
+        if self.set_aside_uncompared(records.log_start).await.is_none() {
             return;
         }
         let led = &self.led;
@@ -396,6 +453,8 @@ impl Ticket {
                 error @ (MirrorError::NotLeader | MirrorError::NotMirroring | MirrorError::Again),
             ) => {
                 progress.restart();
+                // The reason lies here. It is no sign of an election at the source.
+                progress.uncompared_from = None;
                 progress.wait(led.now(), || error.to_string());
             }
             Err(error @ MirrorError::Unfit(UnfitBatch::Overlaps { .. })) => {

@@ -2,7 +2,7 @@
 //! sources, and seals these partitions for a promotion. Read `progress` first.
 //!
 //! - `progress`: the steps of one partition, its pauses and halts (pure)
-//! - `led`: what the source's answers mean for a partition: comparing, appending, halting
+//! - `led`: what the source's answers mean for a partition: comparing, setting aside, appending, halting
 //! - `halts`: has the controller store a divergence
 //! - `lost_markers`: ends transactions whose markers the source has compacted away
 //! - `lane`: the fetches from one broker of a source
@@ -110,9 +110,9 @@ impl MirrorFetcher {
         notices: Arc<Notices>,
     ) -> Arc<MirrorFetcher> {
         let (clock, offload) = (Arc::clone(&seams.clock), Arc::clone(&seams.offload));
-        let around =
-            Arc::new(Surroundings { clock, offload, notices, halts_changed: Notify::new() });
-        let sources = Arc::new(Sources::new(seams, replicas.node_id()));
+        let (node_id, halts_changed) = (replicas.node_id(), Notify::new());
+        let around = Arc::new(Surroundings { node_id, clock, offload, notices, halts_changed });
+        let sources = Arc::new(Sources::new(seams, node_id));
         Arc::new(MirrorFetcher { replicas, sources, around, led: Mutex::default() })
     }
 

@@ -11,7 +11,7 @@ const BACKOFF: ExponentialBackoff = ExponentialBackoff::from_millis(10, 1_000);
 /// The time between two looks at a halted partition.
 const HALTED_PAUSE: Duration = Duration::from_secs(5);
 /// What the source said longer ago than this does not show that we have everything.
-const FRESH: Duration = Duration::from_secs(5);
+pub const FRESH: Duration = Duration::from_secs(5);
 
 /// The next request for a partition. Any error and any new route or link leads back to `Compare`.
 ///
@@ -97,6 +97,8 @@ pub struct Progress {
     /// True if the last response had no room for its batch.
     pub is_starved: bool,
     pub is_compared: bool,
+    /// The source may have lost our records from this offset on, unnoticed. They are set aside before the log changes.
+    pub uncompared_from: Option<Offset>,
     /// The newest leader epoch in the source's batches.
     pub batch_epoch: LeaderEpoch,
     /// Unknown until the source has told.
@@ -124,6 +126,7 @@ impl Default for Progress {
             served_in: 0,
             is_starved: false,
             is_compared: false,
+            uncompared_from: Some(Offset::ZERO),
             batch_epoch: LeaderEpoch::NONE,
             source_start: Offset::UNKNOWN,
             empty_at: None,
@@ -153,6 +156,12 @@ impl Progress {
         self.generation += 1;
         self.step = Step::Compare;
         (self.is_compared, self.empty_at) = (false, None);
+        self.doubt_records();
+    }
+
+    /// Notes that the source may have had an election since our records came from it.
+    pub fn doubt_records(&mut self) {
+        self.uncompared_from = Some(Offset::ZERO);
     }
 
     /// Takes the route from new metadata. While ours works, one of an older leader epoch is from a broker

@@ -1,9 +1,11 @@
 //! A whole node mirrors a stand-in, of Kafka's oldest and newest versions.
 //!
 //! - `stand_in`: the source
+//! - `uncompared`: records that the source has removed before a comparison
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod stand_in;
+mod uncompared;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,8 +18,10 @@ use crate::metrics::Names;
 use crate::testing::Node;
 use ottla_controller::Submitter;
 use ottla_controller::machine::{AlterMirrors, Command, NewMirroredTopic, Reply};
+use ottla_log::Log;
 use ottla_metadata::{Mirror, NamePatterns, SourceConnection};
 use ottla_mirror::PartitionStatus;
+use ottla_node::seams::Seams;
 use ottla_node::testing::seams;
 use ottla_protocol::own::verify_mirror::{VerifyMirrorRequest, VerifyMirrorResponse};
 use ottla_record::{
@@ -60,8 +64,17 @@ impl World {
     }
 
     async fn with(version: i16, logs: Vec<SourceLog>, prepare: fn(&mut SourceState)) -> World {
+        World::on(seams(), version, logs, prepare).await
+    }
+
+    async fn on(
+        seams: Seams,
+        version: i16,
+        logs: Vec<SourceLog>,
+        prepare: fn(&mut SourceState),
+    ) -> World {
         let partitions = i32::try_from(logs.len()).unwrap();
-        let node = Node::start_on(seams()).await;
+        let node = Node::start_on(seams).await;
         let source = StandIn::start(&*node.seams.network, version, logs).await;
         prepare(&mut source.state());
         let source_topic_id = source.state().topic_id.filter(|_| version >= 13).map(TopicId);
@@ -137,10 +150,14 @@ impl World {
         .await;
     }
 
+    fn log(&self) -> Arc<Log> {
+        let replicas = self.node.server().replicas().unwrap();
+        replicas.partition(&TopicPartition::new(TOPIC, 0)).unwrap().log()
+    }
+
     /// The batches here, each with the offset after it.
     fn batches(&self) -> Vec<(i64, Bytes)> {
-        let replicas = self.node.server().replicas().unwrap();
-        let log = replicas.partition(&TopicPartition::new(TOPIC, 0)).unwrap().log();
+        let log = self.log();
         let slice = log.read(log.log_start_offset(), log.log_end_offset(), 1 << 20, true).unwrap();
         let batches = ottla_record::batches(&slice.records).map(Result::unwrap);
         batches.map(|batch| (batch.header.next_offset().0, batch.bytes)).collect()
