@@ -33,7 +33,8 @@ impl MirrorDriver {
     fn describe_topics(&self, image: &Image) -> Vec<DescribedMirroredTopic> {
         let mut fetched: BTreeMap<TopicId, Vec<DescribedMirroredPartition>> = BTreeMap::new();
         for status in self.fetcher.statuses() {
-            fetched.entry(status.topic_id).or_default().push(fetched_partition(&status));
+            let set_aside = self.fetcher.last_set_aside(&status.topic_partition);
+            fetched.entry(status.topic_id).or_default().push(fetched_partition(&status, set_aside));
         }
         let topics = image.mirrors.topics.iter().filter_map(|(id, mirrored)| {
             let topic = image.topic_by_id(*id)?;
@@ -105,7 +106,10 @@ fn source(mirror: &Mirror, findings: &Findings, now: Monotonic) -> DescribedSour
     }
 }
 
-fn fetched_partition(status: &PartitionStatus) -> DescribedMirroredPartition {
+fn fetched_partition(
+    status: &PartitionStatus,
+    set_aside: Option<String>,
+) -> DescribedMirroredPartition {
     let (source, sealed) = (status.source.as_ref(), status.sealed.as_ref());
     let missed = status.missed.as_ref().map(|missed| {
         format!(
@@ -114,6 +118,7 @@ fn fetched_partition(status: &PartitionStatus) -> DescribedMirroredPartition {
             missed.end.plus(-1)
         )
     });
+    let remark = missed.into_iter().chain(set_aside).reduce(|one, other| format!("{one}; {other}"));
     DescribedMirroredPartition {
         partition: status.topic_partition.partition.0,
         leader_epoch: status.leader_epoch.0,
@@ -125,7 +130,7 @@ fn fetched_partition(status: &PartitionStatus) -> DescribedMirroredPartition {
         source_stable_offset: offset(source.map(|it| it.last_stable)),
         source_end_offset: offset(source.map(|it| it.end)),
         behind_ms: millis(status.behind),
-        problem: status.problem.as_ref().map(|it| it.text.clone()).or(missed).map(Into::into),
+        problem: status.problem.as_ref().map(|it| it.text.clone()).or(remark).map(Into::into),
         is_halted: status.problem.as_ref().is_some_and(|problem| problem.is_halted),
         is_compared: status.is_compared,
         seal: sealed.and_then(|it| i64::try_from(it.seal).ok()).unwrap_or(-1),

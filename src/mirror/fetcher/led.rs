@@ -17,15 +17,24 @@ use ottla_node::security::Notices;
 use ottla_record::{Batch, BatchHeader};
 use ottla_replication::{MirrorError, Partition, SourceRecords};
 use ottla_storage::{Offload, offload};
-use ottla_types::{Clock, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TimestampMs};
+use ottla_types::{Clock, ErrorCode, LeaderEpoch, Monotonic, Offset, TimestampMs};
 
 /// What people can do about logs that differ.
-const MEND: &str = "copy out the records that you need; then delete the topic here to mirror it anew, or \
-                    run 'ottla mirror promote --now --topic NAME', after which retention applies";
+const MEND: &str = "copy out the records that you need, also from the topic's .damaged files on each broker; \
+                    then delete the topic here to mirror it anew, or run \
+                    'ottla mirror promote --now --topic NAME', after which retention applies";
+
+/// Tells people of records that were set aside.
+pub fn describe_set_aside(offsets: &Range<Offset>) -> String {
+    format!(
+        "keeps offsets {} to {} in .damaged files: the source removed them before a comparison, and may have lost some",
+        offsets.start,
+        offsets.end.plus(-1)
+    )
+}
 
 /// The parts of the node that all partitions use.
 pub struct Surroundings {
-    pub node_id: NodeId,
     pub clock: Arc<dyn Clock>,
     pub offload: Arc<dyn Offload>,
     pub notices: Arc<Notices>,
@@ -385,31 +394,30 @@ impl Ticket {
     /// then its log start would delete their last copy. Once the log has changed, no leader could tell which they are.
     ///
     /// None if the log must not change.
-    async fn set_aside_uncompared(&self, source_start: Offset) -> Option<()> {
+    async fn set_aside_uncompared(&self, records: &SourceRecords) -> Option<()> {
         let log = self.led.partition.log();
         let from = self.progress()?.uncompared_from.filter(|from| *from < log.log_end_offset());
-        let kept = match from {
-            // Just after a start, records that have long expired would be kept too.
-            Some(_) if self.led.around.clock.expiry_time().is_none() => {
-                let mut progress = self.progress()?;
-                progress.restart();
-                progress.wait(self.led.now(), || {
-                    "the nodes have not yet compared their clocks".to_owned()
-                });
-                return None;
-            }
-            Some(from) => log.set_aside_uncompared(from, source_start).await,
-            None => Ok(None),
+        let Some(from) = from else {
+            self.progress()?.uncompared_from = None;
+            return Some(());
         };
-        match kept {
+        // A partition that halts keeps its whole log.
+        if let Err(unfit) = log.check_mirrored(records) {
+            self.led.halt(&mut *self.progress()?, Halt::Diverged, &unfit.to_string());
+            return None;
+        }
+        // Just after a start, records that have long expired would be kept too.
+        if self.led.around.clock.expiry_time().is_none() {
+            let mut progress = self.progress()?;
+            progress.restart();
+            progress
+                .wait(self.led.now(), || "the nodes have not yet compared their clocks".to_owned());
+            return None;
+        }
+        match log.set_aside_uncompared(from, records.log_start).await {
             Ok(Some(offsets)) => {
-                self.led.announce(&format!(
-                    "keeps the offsets {} to {} in .damaged files on broker {}: the source removed \
-                     them before they were compared",
-                    offsets.start,
-                    offsets.end.plus(-1),
-                    self.led.around.node_id
-                ));
+                self.led.announce(&describe_set_aside(&offsets));
+                self.led.progress.lock().set_aside = Some(offsets);
             }
             Ok(None) => {}
             Err(error) => {
@@ -427,7 +435,7 @@ impl Ticket {
 
     /// Appends what [`Ticket::with_lost_markers`] has returned.
     pub async fn append(&self, records: &SourceRecords) {
-        if self.set_aside_uncompared(records.log_start).await.is_none() {
+        if self.set_aside_uncompared(records).await.is_none() {
             return;
         }
         let led = &self.led;

@@ -35,7 +35,7 @@ use ottla_node::security::Notices;
 use ottla_replication::{MirrorError, Partition, Replicas, Sealing};
 use ottla_types::{LeaderEpoch, Offset, TopicId, TopicPartition, watch};
 
-use led::{LedPartition, Surroundings};
+use led::{LedPartition, Surroundings, describe_set_aside};
 pub use progress::{Problem, SealedAt, SourceEnds};
 use router::{Router, reap};
 
@@ -110,9 +110,9 @@ impl MirrorFetcher {
         notices: Arc<Notices>,
     ) -> Arc<MirrorFetcher> {
         let (clock, offload) = (Arc::clone(&seams.clock), Arc::clone(&seams.offload));
-        let (node_id, halts_changed) = (replicas.node_id(), Notify::new());
-        let around = Arc::new(Surroundings { node_id, clock, offload, notices, halts_changed });
-        let sources = Arc::new(Sources::new(seams, node_id));
+        let around =
+            Arc::new(Surroundings { clock, offload, notices, halts_changed: Notify::new() });
+        let sources = Arc::new(Sources::new(seams, replicas.node_id()));
         Arc::new(MirrorFetcher { replicas, sources, around, led: Mutex::default() })
     }
 
@@ -146,6 +146,13 @@ impl MirrorFetcher {
         };
         let led = Arc::clone(&self.led.lock());
         led.values().filter_map(status).collect()
+    }
+
+    /// Says which records of the partition this leader has set aside last.
+    pub(crate) fn last_set_aside(&self, partition: &TopicPartition) -> Option<String> {
+        let led = Arc::clone(&self.led.lock().get(partition)?.led);
+        let offsets = led.progress.lock().set_aside.clone()?;
+        Some(format!("the leader {}", describe_set_aside(&offsets)))
     }
 
     /// Follows the metadata until the node stops. Without mirrored topics it only waits for some.

@@ -112,6 +112,8 @@ pub struct Progress {
     trouble: Option<String>,
     halt: Option<(Halt, String)>,
     pub missed: Option<Range<Offset>>,
+    /// The last offsets that were set aside.
+    pub set_aside: Option<Range<Offset>>,
     pub sealed: Option<SealedAt>,
 }
 
@@ -136,6 +138,7 @@ impl Default for Progress {
             trouble: None,
             halt: None,
             missed: None,
+            set_aside: None,
             sealed: None,
         }
     }

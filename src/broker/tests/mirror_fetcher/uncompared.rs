@@ -1,6 +1,7 @@
 //! The source has removed records before the leader could compare them (rule `mirrors`).
 
 use super::*;
+use ottla_protocol::own::describe_mirrors::{DescribeMirrorsRequest, DescribeMirrorsResponse};
 use ottla_storage::MemoryDisk;
 
 impl World {
@@ -59,6 +60,12 @@ async fn rule_mirrors_new_leader_sets_aside_what_it_cannot_compare_though_no_hal
     let world = World { node: Node::start_on(seams).await, source };
     world.starts_at(9).await;
     assert_eq!(world.set_aside(), kept);
+    world.caught_up(9).await;
+    let request = DescribeMirrorsRequest::default();
+    let described: DescribeMirrorsResponse =
+        world.node.connect().await.call_at(0, &request).await.unwrap();
+    let problem = described.topics[0].partitions[0].problem.as_deref().unwrap();
+    assert!(problem.contains("keeps offsets 0 to 4 in .damaged files"), "{problem}");
     world.node.stop().await;
 }
 
@@ -114,6 +121,20 @@ async fn nothing_is_set_aside_after_an_equal_last_batch_or_without_an_election()
         log.push(&["z"]);
     });
     assert_eq!(world.caught_up(10).await.missed, Some(Offset(6)..Offset(9)));
+    assert_eq!(world.set_aside(), []);
+    world.node.stop().await;
+}
+
+#[tokio::test]
+async fn partition_that_halts_sets_nothing_aside() {
+    let world = World::new(NEWEST, vec![five_records()]).await;
+    world.caught_up(5).await;
+    world.change(|log| {
+        log.elect(3);
+        log.push(&["x", "y", "z"]);
+        log.start = 5;
+    });
+    assert_eq!(world.problem(true, "the two logs differ").await.log_start, Offset(0));
     assert_eq!(world.set_aside(), []);
     world.node.stop().await;
 }
