@@ -189,6 +189,10 @@ def emptied(version: str, folder: Path) -> None:
         move.wait_for_ends("overtaken-0", 8, 10)
         move.wait_for_ends("payments-0", 7, 7)
         expect_words(move.here.logs(), "(ERROR|WARN).*overtaken-0")
+        # Nothing shows that Kafka still had these records when it deleted their offsets.
+        kept = {file.parent.name: file for file in move.here.folder.rglob("*.uncompared-*.damaged")}
+        expect_equal("the partitions with records set aside", sorted(kept), ["overtaken-0", "payments-0"])
+        expect_words(ottla("dump-log", "--print-data-log", "--files", kept["overtaken-0"]).stdout, "0 value", "4 value")
 
         move.here.crash()
         move.mirror("promote")
