@@ -14,6 +14,8 @@ use crate::shared::warn_of_damaged;
 use ottla_storage::{Disk, OpenMode, offload};
 use ottla_types::{LeaderEpoch, Offset};
 
+const UNCOMPARED: &str = "uncompared-";
+
 impl Log {
     /// Keeps the batches from `offset` on in files that are no part of the log. The log stays as it is.
     ///
@@ -62,9 +64,17 @@ impl Log {
         let is_removed =
             |it: &Segment| offsets.start <= it.base_offset() && it.next_offset() <= removed_end;
         // Compaction may merge segments between two tries. The first file would then pass for all of them.
-        let label = format!("uncompared-{}-{}", self.segment_count(), self.epoch_and_end());
+        let label = format!("{UNCOMPARED}{}-{}", self.segment_count(), self.epoch_and_end());
         self.set_aside_as(&trimming, offsets.start, &label, is_removed)?;
         Ok(Some(offsets))
+    }
+
+    /// False once somebody has removed all files of [`Log::set_aside_uncompared`].
+    pub async fn may_have_uncompared_files(self: &Arc<Self>) -> bool {
+        let log = Arc::clone(self);
+        let listed = offload(&*self.shared.offload, move || log.shared.disk.list(&log.path)).await;
+        let Ok(Ok(files)) = listed else { return true };
+        files.iter().any(|file| file.name.contains(UNCOMPARED))
     }
 
     fn may_have_records_from(&self, offset: Offset) -> bool {

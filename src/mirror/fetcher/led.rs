@@ -94,6 +94,14 @@ impl LedPartition {
         }
     }
 
+    /// Stops reporting the records that were set aside, once their files are removed.
+    pub async fn forget_removed_files(&self) {
+        let Some(offsets) = self.progress.lock().set_aside.clone() else { return };
+        if !self.partition.log().may_have_uncompared_files().await {
+            self.progress.lock().set_aside.take_if(|it| *it == offsets);
+        }
+    }
+
     fn lift(&self, progress: &mut Progress, kind: Halt) {
         if progress.lift(kind) {
             self.around.halts_changed.notify_one();

@@ -44,6 +44,8 @@ use router::{Router, reap};
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The same while partitions are being sealed. People wait for that.
 const SEALING_INTERVAL: Duration = Duration::from_millis(50);
+/// The time between two looks at the files that were set aside.
+const FILES_INTERVAL: Duration = Duration::from_secs(3);
 /// The number of partitions that are sealed at a time.
 const SEALS_AT_A_TIME: usize = 16;
 
@@ -152,7 +154,7 @@ impl MirrorFetcher {
     pub(crate) fn last_set_aside(&self, partition: &TopicPartition) -> Option<String> {
         let led = Arc::clone(&self.led.lock().get(partition)?.led);
         let offsets = led.progress.lock().set_aside.clone()?;
-        Some(format!("the leader {}", describe_set_aside(&offsets)))
+        Some(format!("broker {} {}", self.replicas.node_id(), describe_set_aside(&offsets)))
     }
 
     /// Follows the metadata until the node stops. Without mirrored topics it only waits for some.
@@ -160,6 +162,7 @@ impl MirrorFetcher {
         let mut applied = self.replicas.applied();
         let mut routers = BTreeMap::new();
         let mut tasks = JoinSet::new();
+        let mut files_due = self.around.clock.monotonic();
         loop {
             applied.borrow_and_update();
             let image = self.replicas.image();
@@ -170,6 +173,12 @@ impl MirrorFetcher {
                 led.values().filter(|it| it.is_sealing).map(|it| Arc::clone(&it.led)).collect();
             let interval = if sealing.is_empty() { INTERVAL } else { SEALING_INTERVAL };
             futures::stream::iter(sealing).for_each_concurrent(SEALS_AT_A_TIME, seal).await;
+            if self.around.clock.monotonic() >= files_due {
+                for entry in led.values() {
+                    entry.led.forget_removed_files().await;
+                }
+                files_due = self.around.clock.monotonic().plus(FILES_INTERVAL);
+            }
             let is_mirroring = image.mirrors.topics.values().any(|topic| topic.is_read_only());
             drop((image, led));
             let changed = match is_mirroring {

@@ -1,21 +1,37 @@
 //! The source has removed records before the leader could compare them (rule `mirrors`).
 
+use std::path::PathBuf;
+
 use super::*;
 use ottla_protocol::own::describe_mirrors::{DescribeMirrorsRequest, DescribeMirrorsResponse};
 use ottla_storage::MemoryDisk;
 
 impl World {
-    /// The batches in `.damaged` files, each with the offset after it.
+    fn files_set_aside(&self) -> Vec<PathBuf> {
+        let log = self.log();
+        let files = self.node.seams.disk.list(log.path()).unwrap().into_iter();
+        files
+            .filter(|it| it.name.ends_with(".damaged"))
+            .map(|it| log.path().join(it.name))
+            .collect()
+    }
+
+    /// The batches in those files, each with the offset after it.
     fn set_aside(&self) -> Vec<(i64, Bytes)> {
-        let (disk, log) = (&self.node.seams.disk, self.log());
         let mut found = Vec::new();
-        for file in disk.list(log.path()).unwrap().iter().filter(|it| it.name.ends_with(".damaged"))
-        {
-            let bytes = Bytes::from(disk.read(&log.path().join(&file.name)).unwrap());
+        for file in self.files_set_aside() {
+            let bytes = Bytes::from(self.node.seams.disk.read(&file).unwrap());
             let batches = ottla_record::batches(&bytes).map(Result::unwrap);
             found.extend(batches.map(|batch| (batch.header.next_offset().0, batch.bytes)));
         }
         found
+    }
+
+    async fn described_problem(&self) -> Option<String> {
+        let request = DescribeMirrorsRequest::default();
+        let described: DescribeMirrorsResponse =
+            self.node.connect().await.call_at(0, &request).await.unwrap();
+        described.topics[0].partitions[0].problem.as_deref().map(str::to_owned)
     }
 
     async fn starts_at(&self, start: i64) {
@@ -56,16 +72,17 @@ async fn rule_mirrors_new_leader_sets_aside_what_it_cannot_compare_though_no_hal
     let World { node, source } = world;
     let seams = node.seams.clone();
     node.stop().await;
-    diverge_and_delete(&mut source.state().logs[0], 9);
+    diverge_and_delete(&mut source.state().logs[0], 5);
     let world = World { node: Node::start_on(seams).await, source };
-    world.starts_at(9).await;
+    world.starts_at(5).await;
     assert_eq!(world.set_aside(), kept);
-    world.caught_up(9).await;
-    let request = DescribeMirrorsRequest::default();
-    let described: DescribeMirrorsResponse =
-        world.node.connect().await.call_at(0, &request).await.unwrap();
-    let problem = described.topics[0].partitions[0].problem.as_deref().unwrap();
+    world.caught_up(5).await;
+    let problem = world.described_problem().await.unwrap();
     assert!(problem.contains("keeps offsets 0 to 4 in .damaged files"), "{problem}");
+
+    world.files_set_aside().iter().for_each(|it| world.node.seams.disk.remove_file(it).unwrap());
+    let is_gone = || async { world.described_problem().await.is_none().then_some(()) };
+    assert!(Polling::DEFAULT.try_until(is_gone).await.is_some(), "it outlasts its files");
     world.node.stop().await;
 }
 
