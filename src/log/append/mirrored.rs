@@ -219,6 +219,15 @@ impl Log {
         if let Some(current) = self.latest_epoch().filter(|&current| current > epoch) {
             return Err(AppendError::StaleEpoch { got: epoch, current });
         }
+        let (first, log_end) = (run[0].header.base_offset, self.log_end_offset());
+        // Followers take an epoch's first batch for its start. Behind a gap it would hide a divergent tail (rule `ends`).
+        if first > log_end
+            && self.log_start_offset() < log_end
+            && self.epoch_at(log_end.plus(-1)) != Some(epoch)
+        {
+            ottla_types::reached!("log: an empty batch begins a mirror's leader epoch");
+            self.fill_gap(writer, first.min(log_end.plus(REACH)), epoch)?;
+        }
         let mut stamped = Vec::with_capacity(run.iter().map(|batch| batch.bytes.len()).sum());
         for batch in &mut run {
             let at = stamped.len();

@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use crate::error::{AppendError, CopyError, StorageError};
 use crate::known::removed::RemovedTombstones;
 use crate::partition_log::Log;
+use crate::segment::ReadMode;
 use ottla_types::LeaderEpoch;
 
 impl Log {
@@ -99,7 +100,8 @@ impl Log {
             self.truncate_fully_and_start_at_blocking(start)?;
         }
         while let Some(epoch) = self.latest_epoch() {
-            let (theirs, end) = (source.end_offset_for_epoch(epoch), self.log_end_offset());
+            let theirs = source.shared_end_for_epoch(ReadMode::Blocking, epoch)?;
+            let end = self.log_end_offset();
             let agreed = if theirs.epoch == epoch {
                 theirs.end_offset
             } else if theirs.epoch == LeaderEpoch::NONE {

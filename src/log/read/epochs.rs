@@ -3,7 +3,7 @@
 use crate::error::ReadError;
 use crate::known::epochs::{EpochEnd, EpochFingerprint, EpochStart};
 use crate::partition_log::Log;
-use crate::segment::Segment;
+use crate::segment::{ReadMode, Segment};
 use ottla_record::BatchHeader;
 use ottla_types::{LeaderEpoch, Offset};
 
@@ -42,5 +42,36 @@ impl Log {
     /// Rule `ends`: the offset at which the epoch `requested` ended in this log.
     pub fn end_offset_for_epoch(&self, requested: LeaderEpoch) -> EpochEnd {
         self.epochs.read().end_offset_for(requested, self.log_end_offset())
+    }
+
+    /// The same for a copy of this log, which keeps its records up to that offset. If a gap leads from the log start to the
+    /// next epoch, that epoch may have begun in it. So the copy must keep nothing there.
+    ///
+    /// # Errors
+    /// Only [`ReadError::WouldBlock`].
+    pub fn shared_end_for_epoch(
+        &self,
+        mode: ReadMode,
+        requested: LeaderEpoch,
+    ) -> Result<EpochEnd, ReadError> {
+        let (end, start) = (self.end_offset_for_epoch(requested), self.log_start_offset());
+        let next = self.epoch_at(end.end_offset).filter(|next| *next > requested);
+        let is_certain = |next| self.fingerprint_of(next).is_some_and(|it| it.is_first);
+        if next.is_none_or(is_certain)
+            || end.end_offset <= start
+            || start < self.local_log_start_offset()
+        {
+            return Ok(end);
+        }
+        let segments = self.segments.load_full();
+        let mut later = segments.iter().filter(|it| it.next_offset() > start);
+        match later.find_map(|it| it.headers_from(start, mode).next()) {
+            Some(Ok(first)) if first.header.base_offset >= end.end_offset => {
+                Ok(EpochEnd { end_offset: start, ..end })
+            }
+            Some(Err(ReadError::WouldBlock)) => Err(ReadError::WouldBlock),
+            // A corrupt batch is no gap.
+            Some(Ok(_) | Err(_)) | None => Ok(end),
+        }
     }
 }

@@ -365,6 +365,18 @@ fn rule_promotion_compaction_tells_apart_the_transactions_of_one_id_on_both_side
     assert_eq!(offsets(&records), [2, 8, 11]);
 }
 
+#[test]
+fn rule_ends_copy_drops_a_tail_that_ends_in_the_gap_with_which_its_source_begins() {
+    let ((_one, source), (_other, log)) =
+        (mirrored_log(&World::new()), mirrored_log(&World::new()));
+    source.append_mirrored(&answer(0, 0, &[at(0, batch(3)), at(3, batch(3))]), EPOCH).unwrap();
+    copy(&source, &log);
+    source.truncate_fully_and_start_at_blocking(Offset(3)).unwrap();
+    source.append_mirrored(&answer(3, 0, &[at(9, batch(1))]), EPOCH.next()).unwrap();
+    copy(&source, &log);
+    assert_eq!(offsets(&read_all(&log, 1_000)), [9]);
+}
+
 /// A mirrored log of 30 batches of three records, in several segments.
 fn ninety_records(world: &World) -> (Arc<LogDirectory>, Arc<Log>) {
     let (directory, log) = mirrored_log(world);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{FetchPartition, Partition, Reader};
 use crate::epochs::{EPOCH_GIVEN_TWICE, EpochEnd, FetchPosition, divergence, is_defined};
-use ottla_log::{CompactionBasis, EpochFingerprint};
+use ottla_log::{CompactionBasis, EpochFingerprint, ReadError, ReadMode};
 use ottla_protocol::messages::fetch;
 use ottla_types::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
@@ -46,6 +46,16 @@ impl Partition {
             return Err(ErrorCode::OffsetOutOfRange);
         }
         Ok(diverging)
+    }
+
+    /// Returns a divergence if a follower's log ends in the gap with which this one begins (rule `ends`).
+    pub(super) fn check_first_gap(
+        &self,
+        mode: ReadMode,
+        wanted: &FetchPartition,
+    ) -> Result<Option<EpochEnd>, ReadError> {
+        let shared = self.log().shared_end_for_epoch(mode, wanted.last_fetched_epoch)?;
+        Ok((is_defined(shared) && shared.end_offset < wanted.fetch_offset).then_some(shared))
     }
 
     /// Returns a divergence that only the follower's [`Comparison`] shows.

@@ -275,7 +275,11 @@ impl Partition {
         }
         self.check_role(wanted.current_leader_epoch, reader)?;
         let of_records = self.compare(wanted, reader)?;
-        let diverging = self.check_position(wanted)?.or(of_records);
+        let mut diverging = self.check_position(wanted)?.or(of_records);
+        if is_follower && diverging.is_none() {
+            let Ok(in_gap) = self.check_first_gap(mode, wanted) else { return Ok(None) };
+            diverging = in_gap;
+        }
         let nothing = Records::none(wanted.fetch_offset);
         if diverging.is_some() {
             let bounds = self.bounds(wanted, reader, false)?;

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use super::cluster::{Cluster, batch, eventually, idempotent, orders, settings};
+use super::tombstones::{compact, offsets_on, write};
 use crate::ReplicaOptions;
+use ottla_topic_config::TopicConfig;
 use ottla_types::{ErrorCode, Offset, TopicPartition};
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -170,6 +172,41 @@ async fn rule_divergence_a_follower_that_ends_at_the_leaders_start_drops_its_unc
     eventually("node 1 to follow", || log_starts(&cluster, &[1]) == [5]).await;
     assert!(cluster.log_on(1).producer_states().is_empty(), "a retry would be a duplicate");
     eventually("node 1 to join", || cluster.isr() == [1, 2, 3]).await;
+}
+
+#[tokio::test]
+async fn rule_ends_follower_drops_a_tail_that_ends_in_the_gap_behind_the_leaders_start() {
+    let config = TopicConfig { segment_bytes: 100, cleanup_compact: true, ..settings(1) };
+    let mut cluster = Cluster::start(3, config).await;
+    cluster.create("orders", &[2, 1, 3]);
+    cluster.until_leading(2).await;
+    cluster.produce(2, 1, -1).await.unwrap();
+    cluster.until_same(&[1, 2, 3]).await;
+    cluster.kill(1).await;
+    cluster.kill(3).await;
+    (1..5).for_each(|_| _ = cluster.orders_on(2).produce(batch(1), 1).unwrap());
+    cluster.kill(2).await;
+    cluster.fence(2);
+    cluster.fence(3);
+
+    cluster.run(1).await;
+    cluster.change(Some(1), &[1]);
+    cluster.publish();
+    cluster.until_leading(1).await;
+    (1..8).for_each(|_| write(&cluster, "key", Some(b"value")));
+    compact(&cluster).await;
+    assert_eq!(delete(&cluster, 1, 3).await, Ok(Offset(3)));
+    assert_eq!(offsets_on(&cluster, 1), [7, 8]);
+
+    // Node 3 begins anew, and never sees that the epoch began at 1.
+    cluster.run(3).await;
+    eventually("node 3 to join", || cluster.isr().len() == 2).await;
+    cluster.change(Some(3), &[1, 3]);
+    cluster.publish();
+    cluster.until_leading(3).await;
+    cluster.run(2).await;
+    eventually("node 2 to join", || cluster.isr().len() == 3).await;
+    assert_eq!(offsets_on(&cluster, 2), [7, 8]);
 }
 
 #[tokio::test]

@@ -132,6 +132,47 @@ async fn corrupt_batch_beside_a_gap_of_the_source_is_repaired() {
     }
 }
 
+/// Only node 1 gets the offsets 1 to 5. Node 2 leads next, and the source sends it `fetched`. Node 3 copies that, and leads.
+async fn tail_after_two_elections(fetched: SourceRecords) -> Cluster {
+    let mut cluster = mirroring(1).await;
+    mirror(&cluster, 1, &answer(0, 0, batch(1))).await.unwrap();
+    cluster.until_same(&[1, 2, 3]).await;
+    cluster.kill(2).await;
+    cluster.kill(3).await;
+    mirror(&cluster, 1, &answer(0, 1, batch(5))).await.unwrap();
+    cluster.kill(1).await;
+    cluster.fence(1);
+    cluster.run(2).await;
+    cluster.run(3).await;
+    for leader in [2, 3] {
+        cluster.change(Some(leader), &[2, 3]);
+        cluster.publish();
+        cluster.until_leading(leader).await;
+        if leader == 2 {
+            mirror(&cluster, 2, &fetched).await.unwrap();
+            cluster.until_same(&[2, 3]).await;
+        }
+    }
+    cluster.run(1).await;
+    eventually("node 1 to join", || cluster.isr().len() == 3).await;
+    cluster
+}
+
+#[tokio::test]
+async fn rule_ends_follower_drops_a_tail_that_ends_in_a_gap_of_the_source() {
+    for offset in [9, 3 << 40] {
+        let compacted = SourceRecords { fetch_offset: Offset(1), ..answer(0, offset, batch(1)) };
+        let cluster = tail_after_two_elections(compacted).await;
+        assert_eq!(offsets_on(&cluster, 1), [0, offset]);
+    }
+}
+
+#[tokio::test]
+async fn rule_ends_follower_drops_a_tail_that_ends_among_offsets_that_the_source_has_deleted() {
+    let cluster = tail_after_two_elections(answer(9, 9, batch(1))).await;
+    assert_eq!(offsets_on(&cluster, 1), [9]);
+}
+
 #[tokio::test]
 async fn rule_mirrors_only_the_source_writes_and_only_through_the_leader() {
     let cluster = mirroring(2).await;

@@ -34,8 +34,9 @@ pub const BUGS: &[Bug] = &[
         breaks: "a leader does not tell where a follower's log has left its own (rule `divergence`, KIP-595)",
         edits: &[(
             "src/replication/partition/read.rs",
-            "let diverging = self.check_position(wanted)?.or(of_records);",
-            "let diverging = self.check_position(wanted)?.or(of_records).filter(|_| !PLANTED);",
+            "        let nothing = Records::none(wanted.fetch_offset);",
+            "        diverging = diverging.filter(|_| !PLANTED);
+        let nothing = Records::none(wanted.fetch_offset);",
         )],
     },
     Bug {
