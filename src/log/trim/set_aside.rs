@@ -69,12 +69,12 @@ impl Log {
         Ok(Some(offsets))
     }
 
-    /// False once somebody has removed all files of [`Log::set_aside_uncompared`].
-    pub async fn may_have_uncompared_files(self: &Arc<Self>) -> bool {
+    /// Counts the files of [`Log::set_aside_uncompared`]. None if the directory cannot be listed.
+    pub async fn count_uncompared_files(self: &Arc<Self>) -> Option<usize> {
         let log = Arc::clone(self);
         let listed = offload(&*self.shared.offload, move || log.shared.disk.list(&log.path)).await;
-        let Ok(Ok(files)) = listed else { return true };
-        files.iter().any(|file| file.name.contains(UNCOMPARED))
+        let files = listed.ok()?.ok()?;
+        Some(files.iter().filter(|file| file.name.contains(UNCOMPARED)).count())
     }
 
     fn may_have_records_from(&self, offset: Offset) -> bool {

@@ -33,7 +33,7 @@ impl MirrorDriver {
     fn describe_topics(&self, image: &Image) -> Vec<DescribedMirroredTopic> {
         let mut fetched: BTreeMap<TopicId, Vec<DescribedMirroredPartition>> = BTreeMap::new();
         for status in self.fetcher.statuses() {
-            let set_aside = self.fetcher.last_set_aside(&status.topic_partition);
+            let set_aside = self.fetcher.describe_set_aside(&status.topic_partition);
             fetched.entry(status.topic_id).or_default().push(fetched_partition(&status, set_aside));
         }
         let topics = image.mirrors.topics.iter().filter_map(|(id, mirrored)| {

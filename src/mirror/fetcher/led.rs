@@ -24,15 +24,6 @@ const MEND: &str = "copy out the records that you need, also from the topic's .d
                     then delete the topic here to mirror it anew, or run \
                     'ottla mirror promote --now --topic NAME', after which retention applies";
 
-/// Tells people of records that were set aside.
-pub fn describe_set_aside(offsets: &Range<Offset>) -> String {
-    format!(
-        "keeps offsets {} to {} in .damaged files: the source removed them before a comparison, and may have lost some",
-        offsets.start,
-        offsets.end.plus(-1)
-    )
-}
-
 /// The parts of the node that all partitions use.
 pub struct Surroundings {
     pub clock: Arc<dyn Clock>,
@@ -94,11 +85,15 @@ impl LedPartition {
         }
     }
 
-    /// Stops reporting the records that were set aside, once their files are removed.
-    pub async fn forget_removed_files(&self) {
-        let Some(offsets) = self.progress.lock().set_aside.clone() else { return };
-        if !self.partition.log().may_have_uncompared_files().await {
-            self.progress.lock().set_aside.take_if(|it| *it == offsets);
+    /// Counts the files that were set aside, if there may be any. People remove them.
+    pub async fn count_uncompared_files(&self) {
+        let was_counted = std::mem::replace(&mut self.progress.lock().are_files_counted, true);
+        if was_counted && self.progress.lock().uncompared_files == 0 {
+            return;
+        }
+        match self.partition.log().count_uncompared_files().await {
+            Some(count) => self.progress.lock().uncompared_files = count,
+            None => self.progress.lock().are_files_counted = false,
         }
     }
 
@@ -424,8 +419,13 @@ impl Ticket {
         }
         match log.set_aside_uncompared(from, records.log_start).await {
             Ok(Some(offsets)) => {
-                self.led.announce(&describe_set_aside(&offsets));
-                self.led.progress.lock().set_aside = Some(offsets);
+                self.led.announce(&format!(
+                    "keeps offsets {} to {} in .damaged files: the source removed them before a \
+                     comparison, and may have lost some",
+                    offsets.start,
+                    offsets.end.plus(-1)
+                ));
+                self.led.progress.lock().are_files_counted = false;
             }
             Ok(None) => {}
             Err(error) => {

@@ -35,7 +35,7 @@ use ottla_node::security::Notices;
 use ottla_replication::{MirrorError, Partition, Replicas, Sealing};
 use ottla_types::{LeaderEpoch, Offset, TopicId, TopicPartition, watch};
 
-use led::{LedPartition, Surroundings, describe_set_aside};
+use led::{LedPartition, Surroundings};
 pub use progress::{Problem, SealedAt, SourceEnds};
 use router::{Router, reap};
 
@@ -150,11 +150,16 @@ impl MirrorFetcher {
         led.values().filter_map(status).collect()
     }
 
-    /// Says which records of the partition this leader has set aside last.
-    pub(crate) fn last_set_aside(&self, partition: &TopicPartition) -> Option<String> {
+    /// Tells of the partition's uncompared records, if this broker has set any aside.
+    pub(crate) fn describe_set_aside(&self, partition: &TopicPartition) -> Option<String> {
         let led = Arc::clone(&self.led.lock().get(partition)?.led);
-        let offsets = led.progress.lock().set_aside.clone()?;
-        Some(format!("broker {} {}", self.replicas.node_id(), describe_set_aside(&offsets)))
+        let (broker, files) = (self.replicas.node_id(), led.progress.lock().uncompared_files);
+        (files > 0).then(|| {
+            format!(
+                "broker {broker} keeps records that the source removed before a comparison, and may \
+                 have lost (files *.uncompared-*.damaged: {files})"
+            )
+        })
     }
 
     /// Follows the metadata until the node stops. Without mirrored topics it only waits for some.
@@ -175,7 +180,7 @@ impl MirrorFetcher {
             futures::stream::iter(sealing).for_each_concurrent(SEALS_AT_A_TIME, seal).await;
             if self.around.clock.monotonic() >= files_due {
                 for entry in led.values() {
-                    entry.led.forget_removed_files().await;
+                    entry.led.count_uncompared_files().await;
                 }
                 files_due = self.around.clock.monotonic().plus(FILES_INTERVAL);
             }

@@ -112,8 +112,10 @@ pub struct Progress {
     trouble: Option<String>,
     halt: Option<(Halt, String)>,
     pub missed: Option<Range<Offset>>,
-    /// The last offsets that were set aside.
-    pub set_aside: Option<Range<Offset>>,
+    /// The number of files that were set aside, also by earlier leaders on this broker.
+    pub uncompared_files: usize,
+    /// False if there may be more of them.
+    pub are_files_counted: bool,
     pub sealed: Option<SealedAt>,
 }
 
@@ -138,7 +140,8 @@ impl Default for Progress {
             trouble: None,
             halt: None,
             missed: None,
-            set_aside: None,
+            uncompared_files: 0,
+            are_files_counted: false,
             sealed: None,
         }
     }

@@ -194,9 +194,11 @@ async fn rule_ends_follower_drops_a_tail_that_ends_in_the_gap_behind_the_leaders
     cluster.publish();
     cluster.until_leading(1).await;
     (1..8).for_each(|_| write(&cluster, "key", Some(b"value")));
+    // Each compacted segment keeps its first batch, so they have to be merged.
+    cluster.log_on(1).set_config(TopicConfig { cleanup_compact: true, ..settings(1) });
     compact(&cluster).await;
     assert_eq!(delete(&cluster, 1, 3).await, Ok(Offset(3)));
-    assert_eq!(offsets_on(&cluster, 1), [7, 8]);
+    assert_eq!(offsets_on(&cluster, 1), [6, 7, 8]);
 
     // Node 3 begins anew, and never sees that the epoch began at 1.
     cluster.run(3).await;
@@ -206,7 +208,7 @@ async fn rule_ends_follower_drops_a_tail_that_ends_in_the_gap_behind_the_leaders
     cluster.until_leading(3).await;
     cluster.run(2).await;
     eventually("node 2 to join", || cluster.isr().len() == 3).await;
-    assert_eq!(offsets_on(&cluster, 2), [7, 8]);
+    assert_eq!(offsets_on(&cluster, 2), [6, 7, 8]);
 }
 
 #[tokio::test]

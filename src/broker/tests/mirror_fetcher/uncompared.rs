@@ -34,6 +34,12 @@ impl World {
         described.topics[0].partitions[0].problem.as_deref().map(str::to_owned)
     }
 
+    async fn reports_files(&self, count: usize) {
+        let expected = format!("*.uncompared-*.damaged: {count})");
+        let ask = || async { self.described_problem().await.filter(|it| it.contains(&expected)) };
+        Polling::DEFAULT.until("the files to be reported", ask).await;
+    }
+
     async fn starts_at(&self, start: i64) {
         self.status("the source's start", |it| it.log_start.0 == start).await;
     }
@@ -77,8 +83,14 @@ async fn rule_mirrors_new_leader_sets_aside_what_it_cannot_compare_though_no_hal
     world.starts_at(5).await;
     assert_eq!(world.set_aside(), kept);
     world.caught_up(5).await;
-    let problem = world.described_problem().await.unwrap();
-    assert!(problem.contains("keeps offsets 0 to 4 in .damaged files"), "{problem}");
+    world.reports_files(1).await;
+
+    let World { node, source } = world;
+    let seams = node.seams.clone();
+    node.stop().await;
+    let world = World { node: Node::start_on(seams).await, source };
+    world.caught_up(5).await;
+    world.reports_files(1).await;
 
     world.files_set_aside().iter().for_each(|it| world.node.seams.disk.remove_file(it).unwrap());
     let is_gone = || async { world.described_problem().await.is_none().then_some(()) };
