@@ -100,8 +100,8 @@ impl Log {
             self.truncate_fully_and_start_at_blocking(start)?;
         }
         while let Some(epoch) = self.latest_epoch() {
-            let theirs = source.shared_end_for_epoch(ReadMode::Blocking, epoch)?;
             let end = self.log_end_offset();
+            let theirs = source.shared_end_for_epoch(ReadMode::Blocking, epoch, end)?;
             let agreed = if theirs.epoch == epoch {
                 theirs.end_offset
             } else if theirs.epoch == LeaderEpoch::NONE {

@@ -44,8 +44,8 @@ impl Log {
         self.epochs.read().end_offset_for(requested, self.log_end_offset())
     }
 
-    /// The same for a copy of this log, which keeps its records up to that offset. If a gap leads from the log start to the
-    /// next epoch, that epoch may have begun in it. So the copy must keep nothing there.
+    /// The same for a copy of this log that ends at `copy_end`, and keeps its records up to the result. If this log began
+    /// with a gap, the next epoch may have begun in it. So the copy must keep nothing there.
     ///
     /// # Errors
     /// Only [`ReadError::WouldBlock`].
@@ -53,20 +53,24 @@ impl Log {
         &self,
         mode: ReadMode,
         requested: LeaderEpoch,
+        copy_end: Offset,
     ) -> Result<EpochEnd, ReadError> {
-        let (end, start) = (self.end_offset_for_epoch(requested), self.log_start_offset());
+        let end = self.end_offset_for_epoch(requested);
         let next = self.epoch_at(end.end_offset).filter(|next| *next > requested);
-        let is_certain = |next| self.fingerprint_of(next).is_some_and(|it| it.is_first);
-        if next.is_none_or(is_certain)
-            || end.end_offset <= start
-            || start < self.local_log_start_offset()
-        {
+        if next.is_none_or(|next| self.fingerprint_of(next).is_some_and(|it| it.is_first)) {
             return Ok(end);
         }
+        // The segments come first: those that retention removes meanwhile would look like a gap.
         let segments = self.segments.load_full();
-        let mut later = segments.iter().filter(|it| it.next_offset() > start);
-        match later.find_map(|it| it.headers_from(start, mode).next()) {
-            Some(Ok(first)) if first.header.base_offset >= end.end_offset => {
+        let (start, last) = (self.log_start_offset(), end.end_offset.min(copy_end).plus(-1));
+        if last < start || start < self.local_log_start_offset() {
+            return Ok(end);
+        }
+        // A repair may have filled the gap with batches that the history does not cover.
+        let from = if self.epoch_at(last).is_none() { last } else { start };
+        let mut later = segments.iter().filter(|it| it.next_offset() > from);
+        match later.find_map(|it| it.headers_from(from, mode).next()) {
+            Some(Ok(first)) if first.header.partition_leader_epoch > requested => {
                 Ok(EpochEnd { end_offset: start, ..end })
             }
             Some(Err(ReadError::WouldBlock)) => Err(ReadError::WouldBlock),

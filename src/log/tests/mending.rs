@@ -218,6 +218,25 @@ fn repair_of_a_compacted_log_keeps_nothing_corrupt_that_the_checksum_does_not_co
 }
 
 #[test]
+fn rule_ends_batches_that_a_repair_puts_into_the_first_gap_show_a_divergent_copy() {
+    let ((_one, source), (directory, log)) = (one_log(&World::new()), compacted_log(&World::new()));
+    for epoch in [1, 1, 1, 2, 2, 2, 2] {
+        source.append_as_leader(batch(1), LeaderEpoch(epoch), AppendOrigin::Client).unwrap();
+    }
+    log.truncate_fully_and_start_at_blocking(Offset(1)).unwrap();
+    let last = source.read(Offset(6), Offset(7), 1 << 20, true).unwrap().records;
+    log.append_as_follower(last, LeaderEpoch(2)).unwrap();
+    log.roll_at_end(&mut log.writer.lock()).unwrap();
+    settle(&directory, &log);
+    mend_from(&log, &source);
+    assert_eq!(offsets(&read_all(&log, 1_000)), [1, 2, 3, 4, 5, 6]);
+    for (copy_end, kept_end) in [(2, 2), (3, 3), (4, 1), (6, 1), (9, 1)] {
+        let shared = log.shared_end_for_epoch(ReadMode::Blocking, LeaderEpoch(1), Offset(copy_end));
+        assert_eq!(shared.unwrap().end_offset.0.min(copy_end), kept_end, "{copy_end}");
+    }
+}
+
+#[test]
 fn active_segment_of_a_busy_compacted_log_is_sealed_for_its_repair() {
     let world = World::new();
     let (directory, log) = compacted_log(&world);

@@ -54,8 +54,9 @@ impl Partition {
         mode: ReadMode,
         wanted: &FetchPartition,
     ) -> Result<Option<EpochEnd>, ReadError> {
-        let shared = self.log().shared_end_for_epoch(mode, wanted.last_fetched_epoch)?;
-        Ok((is_defined(shared) && shared.end_offset < wanted.fetch_offset).then_some(shared))
+        let FetchPartition { last_fetched_epoch, fetch_offset, .. } = *wanted;
+        let shared = self.log().shared_end_for_epoch(mode, last_fetched_epoch, fetch_offset)?;
+        Ok((is_defined(shared) && shared.end_offset < fetch_offset).then_some(shared))
     }
 
     /// Returns a divergence that only the follower's [`Comparison`] shows.

@@ -371,7 +371,7 @@ impl Partition {
             tracing::warn!(
                 partition = %self.topic_partition,
                 "the leader lacks committed records among those from {offset} up to {high_watermark}: they are \
-                 lost to consumers. `ottla dump-log` reads them from the files that were set aside"
+                 lost to consumers, unless compaction had replaced them. `ottla dump-log` reads them from the files that were set aside"
             );
         }
         // The log may have stopped being tiered meanwhile.

@@ -194,7 +194,7 @@ async fn rule_ends_follower_drops_a_tail_that_ends_in_the_gap_behind_the_leaders
     cluster.publish();
     cluster.until_leading(1).await;
     (1..8).for_each(|_| write(&cluster, "key", Some(b"value")));
-    // Each compacted segment keeps its first batch, so they have to be merged.
+    // Each compacted segment keeps its last batch, so they have to be merged.
     cluster.log_on(1).set_config(TopicConfig { cleanup_compact: true, ..settings(1) });
     compact(&cluster).await;
     assert_eq!(delete(&cluster, 1, 3).await, Ok(Offset(3)));

@@ -96,6 +96,7 @@ struct Known {
     epoch: LeaderEpoch,
     crc: u32,
     has_data: bool,
+    is_empty: bool,
     written: Option<Written>,
 }
 
@@ -116,6 +117,7 @@ pub struct CommittedBatch {
     pub crc: u32,
     /// False if it is empty, or a marker.
     pub has_data: bool,
+    pub is_empty: bool,
 }
 
 /// A replica as it was seen last.
@@ -190,11 +192,12 @@ impl History {
     /// Returns the committed batches that begin at `from` or later.
     pub fn batches_from(&self, from: Offset) -> impl Iterator<Item = CommittedBatch> + use<'_> {
         let later = &self.batches[self.batches.partition_point(|known| known.base < from)..];
-        later.iter().map(|&Known { base, next, crc, has_data, .. }| CommittedBatch {
+        later.iter().map(|&Known { base, next, crc, has_data, is_empty, .. }| CommittedBatch {
             base,
             next,
             crc,
             has_data,
+            is_empty,
         })
     }
 
@@ -447,6 +450,7 @@ impl History {
                     epoch: header.partition_leader_epoch,
                     crc: header.crc,
                     has_data: header.record_count > 0 && !header.is_control(),
+                    is_empty: header.record_count == 0,
                     written: Written::by(&header).filter(|_| is_own),
                 })?;
             }

@@ -56,6 +56,11 @@ impl PartitionCopy {
         if !batch.has_data && self.histories(source).any(|log| batch.next <= log.start) {
             return Ok(());
         }
+        // A leader epoch may begin with an empty batch in a gap (rule `ends`).
+        let is_gap = |log| self.lacks_nothing(log, batch.next).is_ok() && batch.next < log.end;
+        if batch.is_empty && self.histories(source).any(is_gap) {
+            return Ok(());
+        }
         if !batch.has_data && is_forced {
             self.first_abort.get_or_insert(batch.base);
             return Ok(());
@@ -187,7 +192,7 @@ mod tests {
         let base = log.end;
         log.append(Author::Anonymous, &[Value(value); 2], Compression::None, TimestampMs(0));
         let crc = log.entry_at(base).unwrap().header().crc;
-        CommittedBatch { base, next: log.end, crc, has_data: true }
+        CommittedBatch { base, next: log.end, crc, has_data: true, is_empty: false }
     }
 
     #[test]
@@ -202,7 +207,14 @@ mod tests {
         let [instead, later] = [6, 7].map(|value| write(&mut source.log, value));
         let filler = CommittedBatch { crc: 0, has_data: false, ..deleted };
         let again = CommittedBatch { base: kept.next, next: lost.next, ..kept };
+        let empty = |batch| CommittedBatch { crc: 0, has_data: false, is_empty: true, ..batch };
         let cases = [
+            (vec![first, empty(compacted), kept], None),
+            (
+                vec![first, CommittedBatch { is_empty: false, ..empty(compacted) }],
+                Some("never had"),
+            ),
+            (vec![first, empty(compacted), empty(kept)], Some("never had")),
             (vec![deleted, first, compacted, kept, lost], None),
             (vec![filler, first, kept, instead, later], None),
             (vec![first, instead], Some("lacks the source's batch at 6")),
