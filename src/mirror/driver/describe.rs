@@ -118,7 +118,9 @@ fn fetched_partition(
             missed.end.plus(-1)
         )
     });
-    let remark = missed.into_iter().chain(set_aside).reduce(|one, other| format!("{one}; {other}"));
+    let problem = status.problem.as_ref().map(|it| it.text.clone()).or(missed);
+    // The files matter most when the source is gone.
+    let problem = problem.into_iter().chain(set_aside).reduce(|one, next| format!("{one}; {next}"));
     DescribedMirroredPartition {
         partition: status.topic_partition.partition.0,
         leader_epoch: status.leader_epoch.0,
@@ -130,7 +132,7 @@ fn fetched_partition(
         source_stable_offset: offset(source.map(|it| it.last_stable)),
         source_end_offset: offset(source.map(|it| it.end)),
         behind_ms: millis(status.behind),
-        problem: status.problem.as_ref().map(|it| it.text.clone()).or(remark).map(Into::into),
+        problem: problem.map(Into::into),
         is_halted: status.problem.as_ref().is_some_and(|problem| problem.is_halted),
         is_compared: status.is_compared,
         seal: sealed.and_then(|it| i64::try_from(it.seal).ok()).unwrap_or(-1),

@@ -85,10 +85,10 @@ impl LedPartition {
         }
     }
 
-    /// Counts the files that were set aside, if there may be any. People remove them.
-    pub async fn count_uncompared_files(&self) {
+    /// Counts the files that were set aside, if there may be new ones. `counts_again` finds out whether people have removed any.
+    pub async fn count_uncompared_files(&self, counts_again: bool) {
         let was_counted = std::mem::replace(&mut self.progress.lock().are_files_counted, true);
-        if was_counted && self.progress.lock().uncompared_files == 0 {
+        if was_counted && !(counts_again && self.progress.lock().uncompared_files > 0) {
             return;
         }
         match self.partition.log().count_uncompared_files().await {

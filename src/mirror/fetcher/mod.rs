@@ -178,10 +178,11 @@ impl MirrorFetcher {
                 led.values().filter(|it| it.is_sealing).map(|it| Arc::clone(&it.led)).collect();
             let interval = if sealing.is_empty() { INTERVAL } else { SEALING_INTERVAL };
             futures::stream::iter(sealing).for_each_concurrent(SEALS_AT_A_TIME, seal).await;
-            if self.around.clock.monotonic() >= files_due {
-                for entry in led.values() {
-                    entry.led.count_uncompared_files().await;
-                }
+            let counts_again = self.around.clock.monotonic() >= files_due;
+            for entry in led.values() {
+                entry.led.count_uncompared_files(counts_again).await;
+            }
+            if counts_again {
                 files_due = self.around.clock.monotonic().plus(FILES_INTERVAL);
             }
             let is_mirroring = image.mirrors.topics.values().any(|topic| topic.is_read_only());

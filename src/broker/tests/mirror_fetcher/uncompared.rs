@@ -92,6 +92,12 @@ async fn rule_mirrors_new_leader_sets_aside_what_it_cannot_compare_though_no_hal
     world.caught_up(5).await;
     world.reports_files(1).await;
 
+    let topic_id = world.source.state().topic_id.take();
+    world.problem(false, "no longer has the topic").await;
+    world.reports_files(1).await;
+    world.source.state().topic_id = topic_id;
+    world.caught_up(5).await;
+
     world.files_set_aside().iter().for_each(|it| world.node.seams.disk.remove_file(it).unwrap());
     let is_gone = || async { world.described_problem().await.is_none().then_some(()) };
     assert!(Polling::DEFAULT.try_until(is_gone).await.is_some(), "it outlasts its files");
