@@ -150,7 +150,7 @@ impl DirectoryShared {
     }
 
     /// Renames a file that is not, or no longer, part of a log. It may be the last copy of its records,
-    /// so it stays until somebody removes it, or the log. That the log reaches its offsets again proves
+    /// so it stays until somebody removes it, or the topic. That the log reaches its offsets again proves
     /// nothing: other records may have got them.
     pub(crate) fn set_aside_file(&self, path: &Path) -> Result<PathBuf, StorageError> {
         let mut renamed = path.as_os_str().to_owned();

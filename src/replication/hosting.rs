@@ -327,8 +327,17 @@ impl Replicas {
                 let log = directory.log(&removed.topic_partition);
                 log.is_some_and(|log| log.topic_id() == removed.topic_id)
             };
-            let names = removed.iter().filter(lies_here).map(|it| it.topic_partition.clone());
-            let names: Vec<TopicPartition> = names.collect();
+            let mut names = Vec::new();
+            for removed in removed.iter().filter(lies_here) {
+                let name = &removed.topic_partition;
+                if !removed.deleted
+                    && let Err(error) = directory.keep_damaged_files(name).await
+                {
+                    tracing::error!(partition = %name, %error, "cannot set the log aside");
+                    continue;
+                }
+                names.push(name.clone());
+            }
             for names in names.chunks(DELETIONS_AT_A_TIME) {
                 if let Err(error) = directory.delete_all(names.to_vec()).await {
                     let (first, count) = (names.first().map(ToString::to_string), names.len());
@@ -392,7 +401,11 @@ impl Replicas {
                 let name = log.topic_partition();
                 if !is_known(&log) {
                     ottla_types::reached!("replication: a stray log is set aside");
-                    directory.mark_stray(name, given_up_by(&image, &log)).await?;
+                    let cluster = given_up_by(&image, &log);
+                    if cluster.is_some() && !image.has_deleted(log.topic_id()) {
+                        directory.keep_damaged_files(name).await?;
+                    }
+                    directory.mark_stray(name, cluster).await?;
                 }
             }
         }

@@ -1,5 +1,6 @@
 //! Logs whose topics the metadata does not know. They are renamed out of the way. Those that this
 //! cluster wrote and has given up are removed a day later; all others stay: they may be the last copy.
+//! So do the `.damaged` files of a replica that moves.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,9 +10,10 @@ use std::time::Duration;
 use super::LogDirectory;
 use crate::directory::kafkas::is_kafkas_log;
 use crate::error::{OpenError, StorageError};
-use crate::known::names::DirectoryName;
+use crate::known::names::{DirectoryName, discarded_name};
 use crate::known::owner::LogOwner;
 use crate::partition_log::Log;
+use crate::segment::DAMAGED_SUFFIX;
 use crate::stored;
 use ottla_storage::offload;
 use ottla_types::{BrokerEpoch, TopicId, TopicPartition};
@@ -137,6 +139,55 @@ impl LogDirectory {
             "set aside a log that may be the last copy of its records: it stays there until you remove it"
         );
         Ok(())
+    }
+
+    /// Call it before a replica that has moved is removed or marked as stray. Its `.damaged` files have not moved with it,
+    /// so they get a stray folder of their own. If that fails, the whole log becomes a stray that stays.
+    pub async fn keep_damaged_files(
+        self: &Arc<Self>,
+        topic_partition: &TopicPartition,
+    ) -> Result<(), StorageError> {
+        let (directory, name) = (Arc::clone(self), topic_partition.clone());
+        offload(&*self.shared.offload, move || directory.keep_damaged_files_blocking(&name)).await?
+    }
+
+    pub(crate) fn keep_damaged_files_blocking(
+        &self,
+        name: &TopicPartition,
+    ) -> Result<(), StorageError> {
+        match self.log(name) {
+            Some(log) if !self.take_out_damaged_files(&log) => {
+                self.mark_stray_blocking(name, None).map(drop)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns false if the log's folder may still have some.
+    pub(crate) fn take_out_damaged_files(&self, log: &Log) -> bool {
+        let (disk, name) = (&*self.shared.disk, log.topic_partition());
+        let take_out = || {
+            let mut files = disk.list(log.path())?;
+            files.retain(|file| file.name.ends_with(DAMAGED_SUFFIX));
+            if files.is_empty() {
+                return Ok(());
+            }
+            ottla_types::reached!("log: .damaged files outlast a replica that moves");
+            let (never, random) = (DirectoryName::NEVER_REMOVED, &*self.environment.random);
+            let stray = self.path().join(discarded_name(name, never, random, DirectoryName::STRAY));
+            disk.create_dir(&stray)?;
+            disk.sync_dir(self.path())?;
+            for file in files {
+                disk.rename(&log.path().join(&file.name), &stray.join(&file.name))?;
+            }
+            tracing::warn!(
+                log = %name, path = %stray.display(),
+                "the replica has moved without its .damaged files: they stay there until you remove them"
+            );
+            disk.sync_dir(&stray)
+        };
+        let warn = |error: &_| tracing::warn!(log = %name, %error, "cannot take the .damaged files out of the log's folder");
+        take_out().inspect_err(warn).is_ok()
     }
 
     /// The stray logs that were set aside.

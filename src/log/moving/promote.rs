@@ -108,6 +108,9 @@ impl LogDirectory {
         let missing = MissingLog { topic_id, last_epoch: log.epoch_at(end.plus(-1)), end };
         self.shared.gone.lock().insert(name.clone(), missing);
         self.logs.write().remove(name);
+        if !self.take_out_damaged_files(&log) {
+            return self.keep_aside(name, log.path());
+        }
         let renamed = self.rename(name, log.path(), DirectoryName::DELETED)?;
         self.shared.discard_later(renamed, log.config().file_delete_delay);
         Ok(())

@@ -99,6 +99,30 @@ fn log_deletion_failing_at_any_step_leaves_nothing_for_the_next_log() {
 }
 
 #[test]
+fn damaged_files_of_a_moved_replica_outlast_any_failure_and_crash() {
+    for nth in 1..=STEPS {
+        for seed in 0..4 {
+            let world = World::new();
+            let (directory, log) = old_log(&world);
+            log.set_aside_from_blocking(Offset(0)).unwrap();
+            let kept = |world: &World| {
+                let entries = world.disk.list(directory.path()).unwrap().into_iter();
+                let folders = entries.filter(|it| it.is_dir && !it.name.ends_with("-delete"));
+                let files = folders.flat_map(|it| world.disk.list(&directory.path().join(it.name)));
+                files.flatten().filter(|file| file.name.ends_with(".damaged")).count()
+            };
+            let before = kept(&world);
+            assert!(before > 1);
+            world.disk.fail(Operation::Any, nth);
+            if directory.keep_damaged_files_blocking(&orders()).is_ok() {
+                _ = directory.delete_blocking(&orders());
+            }
+            assert_eq!(kept(&world.crash(seed)), before, "call {nth} fails, then crash {seed}");
+        }
+    }
+}
+
+#[test]
 fn a_catalog_that_fails_while_a_log_is_deleted_takes_the_directory_offline() {
     for flush in [false, true] {
         let world = World::new();

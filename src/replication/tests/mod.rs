@@ -16,12 +16,14 @@
 //! - `mirroring`: partitions that a source writes to, until they are promoted
 //! - `tiering`: logs whose older records are in remote storage
 //! - `directories`: several data directories: one fails, a replica moves
+//! - `damaged_files`: what becomes of them when a replica moves
 //! - `hosting`: topics that are deleted and created again, directories that fail, syncs before
 //!   acknowledgements
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod cluster;
 mod cuts;
+mod damaged_files;
 mod deleting;
 mod directories;
 mod held_offload;
