@@ -111,7 +111,7 @@ pub use partition_log::Log;
 pub use read::Slice;
 pub use read::stretch::Stretch;
 pub use replace::{Replaced, ReplacementFile};
-pub use segment::{ReadMode, Segment};
+pub use segment::{DAMAGED_SUFFIX, ReadMode, Segment};
 pub use tiered::backlog::Backlog;
 pub use tiered::reads::{RemoteChunk, RemoteReads};
 pub use tiered::restore::RemoteStart;

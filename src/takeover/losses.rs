@@ -7,7 +7,8 @@ use crate::error::TakeoverError;
 use crate::journal::nested_root;
 use crate::kafka_files::{is_log_folder, is_segment, list};
 use ottla_kraft::METADATA_FOLDER;
-use ottla_storage::{Disk, OpenMode};
+use ottla_log::DAMAGED_SUFFIX;
+use ottla_storage::{DirEntry, Disk, OpenMode};
 use ottla_types::text::first_of;
 use ottla_types::text::{count, size};
 
@@ -42,7 +43,8 @@ fn changed_logs(disk: &dyn Disk, directory: &Path) -> Result<Vec<(String, u64)>,
         }
         let (ours, kafkas) = (root.join(&folder.name), directory.join(&folder.name));
         let mut bytes = 0;
-        for file in list(disk, &ours)?.into_iter().filter(is_segment) {
+        let has_records = |file: &DirEntry| is_segment(file) || file.name.ends_with(DAMAGED_SUFFIX);
+        for file in list(disk, &ours)?.into_iter().filter(has_records) {
             let (own, other) = (ours.join(&file.name), kafkas.join(&file.name));
             bytes +=
                 file.size_bytes - shared_bytes(disk, &own, &other, file.size_bytes).unwrap_or(0);

@@ -312,8 +312,9 @@ fn preview_of_a_discard_names_the_records_that_kafka_lacks_and_changes_nothing()
         put(&disk, ours.join(log).join(SEGMENT), in_ottla);
     }
     put(&disk, ours.join("later-0").join(SEGMENT), "ours");
+    put(&disk, ours.join("moved-0.1-stray").join(format!("{SEGMENT}.1.damaged")), "ours");
     let (before, said) = (all(&disk), preview());
-    for words in ["in 3 logs", "grown-0 (5 bytes)", "forked-0 (9 bytes)", "later-0 (4 bytes)"] {
+    for words in ["in 4 logs", "grown-0 (5 bytes)", "forked-0 (9 bytes)", "later-0 (4 bytes)"] {
         assert!(said.contains(words), "{words}: {said}");
     }
     assert!(all(&disk) == before);

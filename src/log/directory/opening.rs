@@ -19,7 +19,7 @@ use crate::directory::room::make_room_to_start;
 use crate::directory::to_open::LogToOpen;
 use crate::directory::{LogDirectory, LogDirectoryOptions, LogEnvironment};
 use crate::error::{OpenError, StorageError};
-use crate::known::names::{DirectoryName, METADATA_TOPIC, METADATA_TOPIC_ID, discarded_name};
+use crate::known::names::{DirectoryName, METADATA_TOPIC, METADATA_TOPIC_ID, stray_name};
 use crate::moving::future::futures_found;
 use crate::partition_log::{Log, MissingLog};
 use crate::shared::DirectoryShared;
@@ -394,12 +394,7 @@ fn logs_found(
     let futures = futures_found(shared, &mut stored, found_futures, &found);
     note_missing(shared, &stored, [&found[..], &futures[..]], damage)?;
     for (from, name, original) in misnamed {
-        let to = path.join(discarded_name(
-            &name,
-            DirectoryName::NEVER_REMOVED,
-            random,
-            DirectoryName::STRAY,
-        ));
+        let to = path.join(stray_name(&name, random));
         shared.disk.rename(&from, &to).map_err(StorageError::io("rename", &from))?;
         shared.disk.sync_dir(path).map_err(StorageError::io("sync", path))?;
         tracing::warn!(

@@ -10,12 +10,11 @@ use std::time::Duration;
 use super::LogDirectory;
 use crate::directory::kafkas::is_kafkas_log;
 use crate::error::{OpenError, StorageError};
-use crate::known::names::{DirectoryName, discarded_name};
+use crate::known::names::{DirectoryName, stray_name};
 use crate::known::owner::LogOwner;
 use crate::partition_log::Log;
-use crate::segment::DAMAGED_SUFFIX;
 use crate::stored;
-use ottla_storage::offload;
+use ottla_storage::{DirEntry, offload};
 use ottla_types::{BrokerEpoch, TopicId, TopicPartition};
 
 /// Time for which a stray log that this cluster wrote is kept before it is removed.
@@ -165,29 +164,37 @@ impl LogDirectory {
 
     /// Returns false if the log's folder may still have some.
     pub(crate) fn take_out_damaged_files(&self, log: &Log) -> bool {
+        let taken = log.damaged_files().and_then(|files| self.move_to_stray(log, &files));
+        if let Err(error) = &taken {
+            tracing::warn!(log = %log.topic_partition(), %error, "cannot take the .damaged files out of the log's folder");
+        }
+        taken.is_ok()
+    }
+
+    fn move_to_stray(&self, log: &Log, files: &[DirEntry]) -> Result<(), StorageError> {
+        if files.is_empty() {
+            return Ok(());
+        }
+        ottla_types::reached!("log: .damaged files outlast a replica that moves");
         let (disk, name) = (&*self.shared.disk, log.topic_partition());
-        let take_out = || {
-            let mut files = disk.list(log.path())?;
-            files.retain(|file| file.name.ends_with(DAMAGED_SUFFIX));
-            if files.is_empty() {
-                return Ok(());
+        let stray = self.path().join(stray_name(name, &*self.environment.random));
+        // People move replicas away because the disk is full.
+        let make = || disk.create_dir(&stray).map_err(StorageError::io("make", &stray));
+        self.shared.with_reserve(make)?;
+        disk.sync_dir(self.path()).map_err(StorageError::io("sync", self.path()))?;
+        for file in files {
+            let from = log.path().join(&file.name);
+            let renamed = disk.rename(&from, &stray.join(&file.name));
+            match renamed.map_err(StorageError::io("rename", &from)) {
+                Err(error) if error.is_not_found() && !disk.exists(&from) => {}
+                renamed => renamed?,
             }
-            ottla_types::reached!("log: .damaged files outlast a replica that moves");
-            let (never, random) = (DirectoryName::NEVER_REMOVED, &*self.environment.random);
-            let stray = self.path().join(discarded_name(name, never, random, DirectoryName::STRAY));
-            disk.create_dir(&stray)?;
-            disk.sync_dir(self.path())?;
-            for file in files {
-                disk.rename(&log.path().join(&file.name), &stray.join(&file.name))?;
-            }
-            tracing::warn!(
-                log = %name, path = %stray.display(),
-                "the replica has moved without its .damaged files: they stay there until you remove them"
-            );
-            disk.sync_dir(&stray)
-        };
-        let warn = |error: &_| tracing::warn!(log = %name, %error, "cannot take the .damaged files out of the log's folder");
-        take_out().inspect_err(warn).is_ok()
+        }
+        tracing::warn!(
+            log = %name, path = %stray.display(),
+            "the replica has moved without its .damaged files: they stay there until you remove them"
+        );
+        disk.sync_dir(&stray).map_err(StorageError::io("sync", &stray))
     }
 
     /// The stray logs that were set aside.

@@ -111,6 +111,11 @@ pub(crate) fn discarded_name(
     format!("{name}.{unique}{suffix}")
 }
 
+/// A new name for a stray log that stays until somebody removes it.
+pub(crate) fn stray_name(topic_partition: &TopicPartition, random: &dyn Random) -> String {
+    discarded_name(topic_partition, DirectoryName::NEVER_REMOVED, random, DirectoryName::STRAY)
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]

@@ -533,7 +533,7 @@ fn log_about_to_move_is_not_trusted_while_the_outcome_is_unknown() {
 
 #[tokio::test]
 async fn source_whose_removal_fails_anywhere_does_not_pass_for_the_log() {
-    for (nth, power_fails) in (1..5).flat_map(|nth| [(nth, None), (nth, Some(nth))]) {
+    for (nth, power_fails) in (1..6).flat_map(|nth| [(nth, None), (nth, Some(nth))]) {
         let machine = Machine::new();
         let (open, log) = machine.open().with_log();
         let moved = open.promote(&log, &open.future(&log)).unwrap();
@@ -541,7 +541,12 @@ async fn source_whose_removal_fails_anywhere_does_not_pass_for_the_log() {
         let end = moved.flush_blocking().unwrap();
         machine.from.disk.fail(Operation::Any, nth);
         let removed = open.from.remove_moved(&orders()).await;
-        assert!(nth > 1 || removed.is_err());
+        match nth {
+            // It may have `.damaged` files.
+            1 => assert_eq!(open.from.strays().unwrap().len(), 1),
+            2 => assert!(removed.is_err()),
+            _ => {}
+        }
         let open = machine.stop(power_fails).open();
         assert_eq!(open.only_log().log_end_offset(), end, "operation {nth}, {power_fails:?}");
         assert!(open.from.misses(&orders(), TOPIC_ID), "operation {nth}, {power_fails:?}");

@@ -12,7 +12,7 @@ use crate::directory::meta_properties::{PARTITION_METADATA, partition_metadata};
 use crate::error::{ReadError, StorageError};
 use crate::partition_log::Log;
 use crate::segment::scan::Headers;
-use crate::segment::{DAMAGED_SUFFIX, ReadMode, Segment, base_offset_of, file_name};
+use crate::segment::{ReadMode, Segment, base_offset_of, file_name};
 use crate::takeover::formats::{
     EPOCH_CHECKPOINT, INDEX, SNAPSHOT, TIME_INDEX, TRANSACTION_INDEX, file_beside, write_aborted,
     write_epochs, write_producers,
@@ -112,11 +112,6 @@ pub(super) fn stage_log(
     epochs.retain(|epoch| epoch.start_offset < end);
     folder.write(EPOCH_CHECKPOINT, &write_epochs(&epochs))?;
     folder.write(PARTITION_METADATA, partition_metadata(log.topic_id()).as_bytes())?;
-    for file in disk.list(log.path()).map_err(StorageError::io("list", log.path()))? {
-        if !file.is_dir && file.name.ends_with(DAMAGED_SUFFIX) {
-            folder.link(log.path(), &file.name, file.size_bytes)?;
-        }
-    }
     folder.sync()?;
     let latest_epoch = log.latest_epoch().unwrap_or(LeaderEpoch::NONE);
     // If all its records were deleted, the log is still not behind one that has kept them.

@@ -10,7 +10,7 @@ use crate::directory::LogDirectory;
 use crate::directory::marker::clean_marker;
 use crate::directory::meta_properties::{META_PROPERTIES, MetaProperties};
 use crate::error::StorageError;
-use crate::known::names::{DirectoryName, METADATA_TOPIC, discarded_name, log_name};
+use crate::known::names::{DirectoryName, METADATA_TOPIC, log_name, stray_name};
 use crate::partition_log::Log;
 use crate::takeover::formats::{
     CLEAN_SHUTDOWN, CLEANER_CHECKPOINT, HIGH_WATERMARK_CHECKPOINT, LOG_START_CHECKPOINT,
@@ -111,6 +111,7 @@ impl Staging {
         let threads = directory.environment.recovery_threads;
         let ends = share_out(&*directory.shared.offload, threads, logs.clone(), stage);
         let ends = ends.map_err(StorageError::from)?.into_iter().collect::<Result<Vec<_>, _>>()?;
+        logs.iter().try_for_each(|log| staging.set_damaged_files_aside(log))?;
         staging.set_others_aside(directory, named, &logs)?;
         write_checkpoints(&folder, &logs)?;
         folder.sync()?;
@@ -139,6 +140,18 @@ impl Staging {
             .collect()
     }
 
+    /// Makes a stray log of the log's `.damaged` files. In Kafka's folder a reassignment or a later takeover would delete them.
+    fn set_damaged_files_aside(&self, log: &Log) -> Result<(), StorageError> {
+        let files = log.damaged_files()?;
+        if files.is_empty() {
+            return Ok(());
+        }
+        let name = stray_name(log.topic_partition(), &*log.shared.random);
+        let folder = Folder::create(&*self.disk, &self.path.join(name))?;
+        files.iter().try_for_each(|file| folder.link(log.path(), &file.name, file.size_bytes))?;
+        folder.sync()
+    }
+
     /// Makes stray logs of the folders that look like logs and are not among `logs`: somebody may want them.
     fn set_others_aside(
         &self,
@@ -156,9 +169,7 @@ impl Staging {
                 Some(DirectoryName::Log(name))
                     if name.topic.as_str() != METADATA_TOPIC && !is_staged(&name) =>
                 {
-                    let (since, random) =
-                        (DirectoryName::NEVER_REMOVED, &*directory.environment.random);
-                    discarded_name(&name, since, random, DirectoryName::STRAY)
+                    stray_name(&name, &*directory.environment.random)
                 }
                 Some(DirectoryName::Stray { .. })
                     if !self.disk.exists(&named.join(&entry.name)) =>

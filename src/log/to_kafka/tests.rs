@@ -158,6 +158,19 @@ fn folder_of_a_log_that_ottla_did_not_open_becomes_a_stray_log() {
 }
 
 #[test]
+fn damaged_files_become_a_stray_log() {
+    let world = World::new();
+    let (directory, _log) = history(&world);
+    let file = data("orders-0/00000000000000000000.log.1.damaged");
+    world.disk.write_atomic(&file, b"precious").unwrap();
+    commit(&world, &directory);
+    assert!(switch_data(&world.disk));
+    let all = files(&world.disk.crash(0), Path::new(DATA));
+    let (path, _) = all.iter().find(|(_, content)| *content == b"precious").unwrap();
+    assert!(path.parent().unwrap().to_str().unwrap().ends_with("-stray"), "{path:?}");
+}
+
+#[test]
 fn damaged_segment_is_refused_by_name() {
     let world = World::new();
     let (directory, _log) = history(&world);

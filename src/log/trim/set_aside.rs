@@ -11,7 +11,7 @@ use crate::partition_log::{Log, Trimming};
 use crate::segment::scan::Located;
 use crate::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX, ReadMode, Segment, file_name};
 use crate::shared::warn_of_damaged;
-use ottla_storage::{Disk, OpenMode, offload};
+use ottla_storage::{DirEntry, Disk, OpenMode, offload};
 use ottla_types::{LeaderEpoch, Offset};
 
 const UNCOMPARED: &str = "uncompared-";
@@ -72,9 +72,16 @@ impl Log {
     /// Counts the files of [`Log::set_aside_uncompared`]. None if the directory cannot be listed.
     pub async fn count_uncompared_files(self: &Arc<Self>) -> Option<usize> {
         let log = Arc::clone(self);
-        let listed = offload(&*self.shared.offload, move || log.shared.disk.list(&log.path)).await;
-        let files = listed.ok()?.ok()?;
+        let files = offload(&*self.shared.offload, move || log.damaged_files()).await.ok()?.ok()?;
         Some(files.iter().filter(|file| file.name.contains(UNCOMPARED)).count())
+    }
+
+    /// Lists all files that are set aside. Blocks.
+    pub(crate) fn damaged_files(&self) -> Result<Vec<DirEntry>, StorageError> {
+        let listed = self.shared.disk.list(&self.path);
+        let mut files = listed.map_err(StorageError::io("list", &self.path))?;
+        files.retain(|file| !file.is_dir && file.name.ends_with(DAMAGED_SUFFIX));
+        Ok(files)
     }
 
     fn may_have_records_from(&self, offset: Offset) -> bool {
