@@ -38,6 +38,8 @@ pub const LATENCY: Duration = Duration::from_millis(4);
 
 /// The longest time that the cluster may take to recover, once nothing fails any more.
 const HEALING: Duration = Duration::from_secs(90);
+/// The time without faults after which an administrator stops waiting for a replaced disk.
+const DISK_AWAITED: Duration = Duration::from_secs(30);
 
 /// The pause between two checks of the recovery.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
@@ -123,6 +125,8 @@ struct Run<'a> {
     supervised: Duration,
     /// The times when nodes that stopped by themselves are started again.
     restarts: BTreeMap<i32, Duration>,
+    /// The number of times that an administrator has given a disk up.
+    rescues: u32,
     /// Copies of the nodes, in runs that start them.
     copies: Option<Copies>,
     round_trips: Option<RoundTrips>,
@@ -221,6 +225,7 @@ impl Run<'_> {
             invariants,
             supervised: Duration::ZERO,
             restarts: BTreeMap::new(),
+            rescues: 0,
             copies,
             round_trips,
             mirroring,
@@ -234,7 +239,7 @@ impl Run<'_> {
     fn finish(&mut self) -> Result<Report, String> {
         let working = self.options.working;
         let is_away = |run: &Self| run.round_trips.as_ref().is_some_and(|trips| !trips.are_over());
-        let mut was_calm = false;
+        let (mut was_calm, mut gives_up_at) = (false, None);
         while !self.step()? || self.around.trace.now() < working || is_away(self) {
             let is_calm = self.mirroring.as_ref().is_some_and(Mirroring::needs_calm)
                 || self.queue.as_ref().is_some_and(Queue::needs_calm);
@@ -246,8 +251,9 @@ impl Run<'_> {
                 None if !was_calm => {
                     self.stop_clones();
                     self.faults.end(&mut self.sim, &self.machines, &self.around);
+                    gives_up_at = Some(self.around.trace.now() + DISK_AWAITED);
                 }
-                None => {}
+                None => self.give_up_replaced_disks(&mut gives_up_at),
             }
             self.tiers.iter_mut().for_each(Tiers::act);
             was_calm = is_calm;
@@ -267,11 +273,9 @@ impl Run<'_> {
         self.tiers.iter_mut().for_each(Tiers::begin_ending);
         self.application.iter().for_each(Application::begin_ending);
         let patience = self.around.trace.now() + HEALING;
-        let mut gives_up_at = Some(self.around.trace.now() + HEALING / 3);
+        let mut gives_up_at = Some(self.around.trace.now() + DISK_AWAITED);
         let (copies, tables) = loop {
-            if gives_up_at.take_if(|at| self.around.trace.now() > *at).is_some() {
-                self.give_up_replaced_disks();
-            }
+            self.give_up_replaced_disks(&mut gives_up_at);
             let has_moved = self.mirroring.as_ref().map_or(Ok(()), Mirroring::is_complete);
             let is_worked_off =
                 self.queue.as_mut().map_or(Ok(()), |queue| queue.is_complete(&self.machines));
@@ -351,13 +355,19 @@ impl Run<'_> {
         Ok(())
     }
 
-    fn give_up_replaced_disks(&mut self) {
+    /// Acts once, when `due` has passed.
+    fn give_up_replaced_disks(&mut self, due: &mut Option<Duration>) {
+        if due.take_if(|at| self.around.trace.now() > *at).is_none() {
+            return;
+        }
         let image = ending::newest_image(&self.machines);
         let lost = image.map(|it| lost_disk::waiting(&it, &self.machines, self.faults.replaced()));
         if let Some(lost) = lost.filter(|lost| !lost.is_empty()) {
-            let around =
-                Surroundings { machine: lost_disk::MACHINE.to_owned(), ..self.around.clone() };
-            self.sim.client(lost_disk::MACHINE, lost_disk::give_up(around, lost));
+            // A machine's name can be used only once.
+            let machine = format!("r{}", self.rescues);
+            self.rescues += 1;
+            let around = Surroundings { machine: machine.clone(), ..self.around.clone() };
+            self.sim.client(machine, lost_disk::give_up(around, lost));
         }
     }
 

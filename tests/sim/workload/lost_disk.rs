@@ -10,8 +10,6 @@ use ottla_types::{NodeId, TopicPartition};
 use super::Surroundings;
 use crate::world::machine::Machine;
 
-pub const MACHINE: &str = "r0";
-
 /// Returns the lost partitions that wait for an administrator. `replaced` is the node that has got new disks.
 pub fn waiting(
     image: &Image,
