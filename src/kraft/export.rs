@@ -205,6 +205,11 @@ impl Export {
                 "No replica is known to have everything, so Kafka needs an unclean election";
             self.left_behind.say_of(sentence.to_owned(), format!("{}-{index}", topic.name));
         }
+        // Kafka stores the last leader there, and elects it once unclean starts have emptied the ELR.
+        let last_known = match partition.elr.first() {
+            Some(first) if partition.leader.is_none() => std::slice::from_ref(first),
+            Some(_) | None => &partition.last_known_elr,
+        };
         let directories = partition.directories.iter();
         let directories = directories.map(|id| if id.0.is_nil() { UNASSIGNED } else { id.0 });
         let version = self.version(&[levels::DIRECTORIES, levels::ELIGIBLE_LEADERS]);
@@ -221,7 +226,7 @@ impl Export {
             partition_epoch: partition.partition_epoch.0,
             directories: if version > 0 { directories.collect() } else { Vec::new() },
             eligible_leader_replicas: eligible(&partition.elr),
-            last_known_elr: eligible(&partition.last_known_elr),
+            last_known_elr: eligible(last_known),
         };
         self.records.push((KafkaRecord::Partition(record), version));
     }

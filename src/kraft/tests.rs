@@ -439,6 +439,7 @@ fn eligible_leaders_become_the_isr_where_kafka_has_none() {
     for (level, isr, elr) in [(21, vec![NodeId(2)], vec![]), (25, vec![], vec![NodeId(2)])] {
         let snapshot = write_snapshot(&image, &options(level)).unwrap();
         let again = partition_of(&read_folder(&folder_of(&snapshot)).unwrap().image);
+        assert_eq!(again.last_known_elr, elr, "Kafka needs it after a start that has failed");
         assert_eq!((again.leader, again.isr, again.elr), (None, isr, elr));
     }
 }

@@ -105,10 +105,11 @@ pub(crate) fn discarded_name(
 ) -> String {
     let unique =
         format!("{:012x}{:016x}{:04x}", since.0.max(0), random.bits(), random.bits() & 0xffff);
-    let mut name = topic_partition.to_string();
-    let room = LONGEST_NAME.saturating_sub(unique.len() + suffix.len() + 1);
-    name.truncate(room);
-    format!("{name}.{unique}{suffix}")
+    // Only the topic is cut: Kafka does not start beside a folder without a partition's number.
+    let end = format!("-{}.{unique}{suffix}", topic_partition.partition);
+    let mut name = topic_partition.topic.as_str().to_owned();
+    name.truncate(LONGEST_NAME.saturating_sub(end.len()));
+    name + &end
 }
 
 /// A new name for a stray log that stays until somebody removes it.
@@ -159,7 +160,7 @@ mod tests {
                 [(DirectoryName::GONE, Some(since.0)), (DirectoryName::STRAY, None)]
             {
                 let stray = discarded_name(&partition, since, &random, suffix);
-                assert!(stray.len() <= 255);
+                assert!(stray.len() <= 255 && stray.contains("-3."), "{stray}");
                 let expected = DirectoryName::Stray { since_ms };
                 assert_eq!(DirectoryName::parse(&stray), Some(expected));
             }
