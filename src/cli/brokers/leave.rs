@@ -36,6 +36,10 @@ pub(super) async fn run(
         "Broker {leaving} has no partitions any more, and may be switched off. Then say that it will not \
          come back: ottla cluster unregister --id {leaving}"
     );
+    eprintln!(
+        "Before you discard its disks, look for *.damaged files and *-stray folders in its log \
+         directories. They have not moved, and may have the last copy of records."
+    );
     Ok(())
 }
 

@@ -84,7 +84,8 @@ function spare({ node_id: node, state: is, arriving, is_controller: isController
   const say = (fact, ...more) => h('div.notice.calm', { key: node, role: 'status' }, h('span', null, h('b', null, fact), more));
   if (is === 'fenced') return say(`Broker ${node} is away and has no partitions.`, ' If it will not come back, remove it.');
   if (!isController) {
-    return say(`Broker ${node} has no partitions, and may be switched off.`, isCordoned
+    return say(`Broker ${node} has no partitions, and may be switched off.`,
+      ' Before you discard its disks, look for .damaged files and stray logs on them: they have not moved.', isCordoned
       ? [' It gets no new ones. If it is to stay after all:', open(node, again)]
       : ' If it is to stay, “Balance” gives it its share.');
   }

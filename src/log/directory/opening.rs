@@ -365,6 +365,10 @@ fn logs_found(
                 found_futures.push((entry.name, partition));
                 continue;
             }
+            Some(DirectoryName::Stray { since_ms: None }) => {
+                tracing::warn!(path = %log_path.display(), "this stray log stays until you remove it");
+                continue;
+            }
             Some(DirectoryName::Stray { .. }) | None => continue,
         };
         // Renamed or copied by hand. Opened, it would share the catalog's entry with the log of its id.

@@ -157,7 +157,7 @@ impl MirrorFetcher {
         (files > 0).then(|| {
             format!(
                 "broker {broker} keeps records that the source removed before a comparison, and may \
-                 have lost (files *.uncompared-*.damaged: {files})"
+                 have lost (files *.uncompared-*.damaged per partition: {files})"
             )
         })
     }

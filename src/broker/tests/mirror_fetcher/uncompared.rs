@@ -35,7 +35,7 @@ impl World {
     }
 
     async fn reports_files(&self, count: usize) {
-        let expected = format!("*.uncompared-*.damaged: {count})");
+        let expected = format!("*.uncompared-*.damaged per partition: {count})");
         let ask = || async { self.described_problem().await.filter(|it| it.contains(&expected)) };
         Polling::DEFAULT.until("the files to be reported", ask).await;
     }
