@@ -132,6 +132,8 @@ struct Replica {
     found: Offset,
     /// Below this its batches are known to be the committed ones.
     compared: Offset,
+    /// True if it has records that were compacted because of later ones, which it lacks.
+    lacks_basis: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -236,17 +238,21 @@ impl History {
         self.writers
             .begins_at(ends.start, !log.damage().is_empty() || self.compacted_to > Offset::ZERO);
         let (mut compared, mut found, mut is_cut) = (Offset::ZERO, ends.end, true);
+        let lacks_basis = log.unreached_basis().is_some();
         if let Some(known) = self.replicas.get_mut(&node)
             && known.process.ptr_eq(&process)
             // A replica that left and came back begins anew.
             && known.partition.ptr_eq(&Arc::downgrade(partition))
         {
             known.step = moment.step;
+            let lacked_basis = std::mem::replace(&mut known.lacks_basis, lacks_basis);
             if (known.ends, known.led_epoch) == (ends, led_epoch) {
                 return Ok(None);
             }
-            // Rule `tombstones`. That it was not in sync is checked with the members.
-            let is_emptied = log.size_bytes() == 0 && known.ends.end < self.removed_end;
+            // Rule `tombstones`, or rule `cuts` if a repair has come before its truncation. That it was not in sync is
+            // checked with the members.
+            let is_outdated = known.ends.end < self.removed_end || lacked_basis;
+            let is_emptied = log.size_bytes() == 0 && is_outdated;
             if ends.high_watermark < known.ends.high_watermark && !is_emptied {
                 let before = known.ends.high_watermark;
                 return Err(format!(
@@ -281,7 +287,8 @@ impl History {
         let compared = self.compare(&log, ends, compared)?;
         self.committed = self.committed.max(ends.high_watermark);
         let (step, partition) = (moment.step, Arc::downgrade(partition));
-        let replica = Replica { process, partition, step, ends, led_epoch, found, compared };
+        let replica =
+            Replica { process, partition, step, ends, led_epoch, found, compared, lacks_basis };
         self.replicas.insert(node, replica);
         Ok(news)
     }
