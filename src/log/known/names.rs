@@ -84,7 +84,7 @@ fn parse_log(name: &str) -> Option<TopicPartition> {
     Some(TopicPartition::new(topic, partition))
 }
 
-/// True if a future log's name would have to be cut off, so that it could not be parsed.
+/// True if a future log's name would have to be cut off. It would then be read as another topic's.
 pub fn is_too_long_for_a_future(topic_partition: &TopicPartition) -> bool {
     let mark = 1 + UNIQUE_DIGITS + DirectoryName::FUTURE.len();
     topic_partition.to_string().len() + mark > LONGEST_NAME

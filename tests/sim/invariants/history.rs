@@ -249,8 +249,8 @@ impl History {
             if (known.ends, known.led_epoch) == (ends, led_epoch) {
                 return Ok(None);
             }
-            // Rule `tombstones`, or rule `cuts` if a repair has come before its truncation. That it was not in sync is
-            // checked with the members.
+            // Rule `tombstones`, or rule `cuts` for any log that ends before its basis: after a repair, or in the middle
+            // of a copy. That it was not in sync is checked with the members.
             let is_outdated = known.ends.end < self.removed_end || lacked_basis;
             let is_emptied = log.size_bytes() == 0 && is_outdated;
             if ends.high_watermark < known.ends.high_watermark && !is_emptied {
