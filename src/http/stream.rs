@@ -18,6 +18,8 @@ use crate::rights::UserRights;
 /// The interval of keep-alive messages on an idle stream, so that both sides notice a lost
 /// connection.
 const HEARTBEAT: Duration = Duration::from_secs(10);
+/// How often an idle stream checks its user's rights.
+const RECHECK: Duration = Duration::from_secs(2);
 
 /// An event of a stream. It is sent as JSON without its type, because the event's name already says
 /// it.
@@ -70,11 +72,20 @@ pub(super) fn respond(
     let start = Some((events.take_until(stopped.boxed()).boxed(), rights, slot));
     let events = futures::stream::unfold(start, |state| async move {
         let (mut events, rights, slot) = state?;
-        let payload = events.next().await?;
-        Some(match rights.current() {
-            Ok(_) => (event(&payload), Some((events, rights, slot))),
-            Err(error) => (event(&error.body()), None),
-        })
+        loop {
+            // An idle stream is checked too: its end tells the console that the session is over.
+            let payload = match tokio::time::timeout(RECHECK, events.next()).await {
+                Ok(payload) => Some(payload?),
+                Err(_) => None,
+            };
+            match (rights.current(), payload) {
+                (Err(error), _) => return Some((event(&error.body()), None)),
+                (Ok(_), Some(payload)) => {
+                    return Some((event(&payload), Some((events, rights, slot))));
+                }
+                (Ok(_), None) => {}
+            }
+        }
     });
     let events = events.map(Ok::<Event, Infallible>).fuse();
     Ok(Sse::new(events).keep_alive(KeepAlive::new().interval(HEARTBEAT)).into_response())
