@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::cluster::Cluster;
+use crate::configs;
 use crate::error::ClientFailure;
 use ottla_protocol::messages::alter_client_quotas::{
     AlterClientQuotasEntry, AlterClientQuotasRequest, QuotaEntity, QuotaOp,
@@ -19,7 +20,9 @@ use ottla_protocol::messages::describe_client_quotas::{
 use ottla_protocol::messages::describe_user_scram_credentials::{
     DescribeUserScramCredentialsRequest, UserName,
 };
-use ottla_security::acl::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType};
+use ottla_security::acl::{
+    Acl, AclFilter, Facts, Operation, PatternType, Permission, ResourceType,
+};
 use ottla_security::quota::{Entity, Match, Named};
 use ottla_security::sasl::{Mechanism, scram};
 
@@ -92,6 +95,24 @@ impl Cluster {
             Ok(acls)
         })
         .await
+    }
+
+    /// Adds to `rules` what else decides about access: a broker's configuration.
+    pub async fn access_facts(&self, rules: Vec<Acl>) -> Result<Facts, ClientFailure> {
+        let none = || ClientFailure::Unreachable { reasons: "the cluster lists none".to_owned() };
+        let node = self.nodes().await?.into_keys().next().ok_or_else(none)?;
+        let resource_type = configs::ResourceType::Broker;
+        let resource = configs::Resource { resource_type, name: node.to_string() };
+        let configs = self.describe_config(&resource).await?;
+        let value = |key: &str| {
+            let found = configs.iter().find(|config| config.name == key);
+            found.and_then(|config| config.value.clone()).unwrap_or_default()
+        };
+        Ok(Facts {
+            rules,
+            super_users: value("super.users"),
+            allows_without_rules: value("allow.everyone.if.no.acl.found") == "true",
+        })
     }
 
     /// Removes the rules that the filters select.

@@ -15,6 +15,7 @@ use super::fault::{ConfigError, Fault};
 use super::groups::{self, GroupsConfig};
 use super::http::{self, HttpConfig};
 use super::listeners::{self, Listeners};
+use super::oidc;
 use super::quorum::{self, Voter};
 use super::remote::{self, RemoteConfig};
 use super::replica::{self, ReplicaConfig};
@@ -27,6 +28,7 @@ use super::values::Values;
 use super::{connections, log_dirs, roles, streams, topic_defaults};
 use ottla_net::HostPort;
 use ottla_net::server::ServerLimits;
+use ottla_security::bearer::OidcClient;
 use ottla_types::NodeId;
 
 /// A node's configuration. Times are durations, sizes bytes.
@@ -140,6 +142,8 @@ pub struct BrokerConfig {
     pub scrub: ScrubConfig,
     /// The `ottla.http.*` keys.
     pub http: HttpConfig,
+    /// The `ottla.http.oidc.*` keys; none without single sign-on.
+    pub oidc: Option<OidcClient>,
     pub security: SecurityConfig,
     /// All values that were set, for the defaults of topics and for DescribeConfigs.
     pub values: Values,
@@ -260,6 +264,7 @@ impl BrokerConfig {
             remote,
             scrub: scrub::read(&mut review),
             http: http::read(&mut review, security.access.is_some()),
+            oidc: oidc::read(&mut review, &security),
             security,
             values: Values::default(),
             remarks: Vec::new(),

@@ -278,6 +278,16 @@ pub static KEYS: &[Key] = key_table! {
         "What else the node is called over HTTP, by a reverse proxy for example: names of hosts, separated by commas. Requests for other names are refused.";
     "ottla.http.listeners" ANY, Some("http://127.0.0.1:8080,http://127.0.0.1:8081"), ReadOnly,
         "Where this node serves its console, the schema registry, its metrics and its health: addresses with http or https, separated by commas; empty: nowhere.";
+    "ottla.http.oidc.client.id" ANY, None, ReadOnly,
+        "The console's client id at an OpenID Connect provider. It enables single sign-on.";
+    "ottla.http.oidc.client.secret" Secret, None, ReadOnly,
+        "The console's client secret at that provider; none for a public client.";
+    "ottla.http.oidc.issuer.url" ANY, None, ReadOnly,
+        "The OpenID Connect provider; by default the expected issuer of an OAUTHBEARER listener.";
+    "ottla.http.oidc.scope" ANY, Some("openid profile email"), ReadOnly,
+        "The scopes that single sign-on requests.";
+    "ottla.http.oidc.sub.claim.name" ANY, None, ReadOnly,
+        "The claim of an ID token that has the user's name; by default sasl.oauthbearer.sub.claim.name.";
     "ottla.http.read.only" Boolean, Some("false"), ReadOnly,
         "Whether the console and its API refuse every change.";
     "ottla.log.format" Text(&["text", "json"]), Some("text"), ReadOnly,

@@ -9,7 +9,7 @@
 //!    set; `review`: checks them together; [`fault`]: what is wrong.
 //! 3. The typed parts, a file for each family of keys. `roles`, [`listeners`], `quorum`,
 //!    [`log_dirs`], `connections`, `replica`, [`cleaner`], [`groups`], [`shares`], `streams`,
-//!    [`transactions`], `topic_defaults`, [`security`] (with a table of its own), [`http`], [`scrub`], [`balance`],
+//!    [`transactions`], `topic_defaults`, [`security`] (with a table of its own), [`http`], `oidc`, [`scrub`], [`balance`],
 //!    [`bootstrap`], `remote`.
 //! 4. The whole. `broker_config`: [`BrokerConfig`]; `misread_directories`: finds data that earlier
 //!    builds kept under a misread name; [`internal_replicas`]: the replicas of new internal topics;
@@ -58,6 +58,7 @@ pub mod listeners;
 pub mod live;
 pub mod log_dirs;
 mod misread_directories;
+mod oidc;
 pub mod origin;
 mod precedence;
 mod quorum;

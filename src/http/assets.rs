@@ -30,6 +30,7 @@ macro_rules! assets {
 }
 
 assets![
+    "acls.js",
     "api.js",
     "base.css",
     "brokers.js",
@@ -66,6 +67,7 @@ assets![
     "purge.js",
     "queue.js",
     "queues.js",
+    "quotas.js",
     "readers.js",
     "reading.js",
     "record.js",
@@ -73,6 +75,7 @@ assets![
     "reset.js",
     "router.js",
     "schemas.js",
+    "security.js",
     "seeking.js",
     "session.js",
     "shell.js",
@@ -86,6 +89,7 @@ assets![
     "timeline.js",
     "topic.js",
     "topics.js",
+    "users.js",
     "waking.js",
 ];
 

@@ -128,7 +128,7 @@ impl Rules {
                  other site",
             ));
         }
-        let changes = path != session::PATH && !programs::is_reading(method, path);
+        let changes = !session::is_login(method, path) && !programs::is_reading(method, path);
         if self.is_read_only && changes {
             return Err(ApiError::new(
                 StatusCode::FORBIDDEN,

@@ -5,7 +5,8 @@
 //! - [`node`]: [`Node`], the routes' access to the node that serves them; `clients`: its Kafka clients, one for each user
 //! - `recent`: caches brokers' answers for a moment
 //! - `routes`: all paths together; `guard`: protection against other sites; `users`: whose request it is; `rights`: that
-//!   user's ACLs, for what no broker sees; `visible`: what lists leave out; `session`: people sign in
+//!   user's ACLs, for what no broker sees; `visible`: what lists leave out; `session`: people sign in;
+//!   `oidc`: by single sign-on
 //! - `encrypted`: connections with TLS; `certificate`: what they show
 //! - `api`: one file per resource; `error`, `extract`: its errors and its parameters
 //! - `registry`: the API of the schema registry; `rest`: the API of Confluent's REST Proxy; `queues`:
@@ -32,6 +33,7 @@ mod health;
 mod memory;
 mod metrics;
 pub mod node;
+mod oidc;
 mod programs;
 mod queues;
 mod recent;

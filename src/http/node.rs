@@ -14,6 +14,7 @@ use crate::api::vitals::Vitals;
 use crate::clients::Clients;
 use crate::error::ApiError;
 use crate::memory::pools::Memory;
+use crate::oidc::sessions::SingleSignOn;
 use crate::queues::sessions::Sessions;
 use crate::recent::Recent;
 use crate::rest::consumers::instances::Instances;
@@ -72,6 +73,7 @@ pub struct Node {
     pub(super) entrances: Arc<Entrances>,
     /// None if everybody may do everything.
     pub(super) authenticator: Option<Arc<HttpAuthenticator>>,
+    pub(super) oidc: Option<SingleSignOn>,
     pub(super) writers: Writers,
     pub(super) instances: Instances,
     pub(super) queues: Sessions,
@@ -98,6 +100,15 @@ impl Node {
             Arc::clone(server.network()),
             Arc::clone(&clock),
         );
+        let oidc = live.started_with().oidc.clone().zip(server.http_authenticator());
+        let oidc = oidc.map(|(client, authenticator)| {
+            SingleSignOn::new(
+                client,
+                authenticator,
+                server.controller().metadata(),
+                Arc::clone(&clock),
+            )
+        });
         Ok(Node {
             probe: server.health_probe(),
             metrics: server.metrics_probe(),
@@ -129,6 +140,7 @@ impl Node {
             schemas: Arc::clone(server.schemas()),
             entrances: Arc::clone(server.entrances()),
             authenticator: server.http_authenticator(),
+            oidc,
             writers: Writers::default(),
             instances: Instances::default(),
             queues: Sessions::default(),

@@ -17,7 +17,7 @@ use crate::error::ApiError;
 use crate::guard::{Names, Rules, guard};
 use crate::memory::admission;
 use crate::node::Node;
-use crate::{api, assets, health, metrics, programs, queues, registry, rest, session, users};
+use crate::{api, assets, health, metrics, oidc, programs, queues, registry, rest, session, users};
 
 /// The largest body of a request.
 const MAX_BODY_BYTES: usize = 2 << 20;
@@ -67,6 +67,7 @@ fn documented() -> OpenApiRouter<Arc<Node>> {
         .routes(routes!(metrics::scrape_with_jmx))
         .merge(api::router())
         .merge(session::router())
+        .merge(oidc::routes::router())
         .merge(rest::router())
         .merge(queues::router())
 }

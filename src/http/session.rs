@@ -2,10 +2,11 @@
 //! browsers send it with requests of the console's own pages only.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::{ConnectInfo, State};
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
-use axum::response::{IntoResponse, Response};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use axum::response::{AppendHeaders, IntoResponse, Response};
 use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -16,18 +17,16 @@ use crate::connection::Peer;
 use crate::error::{ApiError, Refused};
 use crate::extract::Body;
 use crate::node::Node;
+use crate::oidc::cookies::{self, SECURE};
 use crate::rights::UserRights;
 use ottla_node::security::Rights;
 use ottla_node::security::http_authenticator::{HttpCredentials, SESSION};
 use ottla_security::acl::{Operation, ResourceType};
 
-/// The path of all three requests.
-pub(super) const PATH: &str = "/api/v1/session";
+const PATH: &str = "/api/v1/session";
 /// The beginning of the cookies' names. A port follows, since browsers keep only one set of cookies for all
 /// ports of a host.
 const NAME: &str = "ottla-";
-/// Browsers take cookies with this beginning only by TLS and only for one host.
-const SECURE: &str = "__Host-";
 
 /// The current user of the console.
 #[derive(Debug, Serialize, ToSchema)]
@@ -54,7 +53,15 @@ pub(super) fn router() -> OpenApiRouter<Arc<Node>> {
     OpenApiRouter::from(Router::new()).routes(routes!(show, sign_in, sign_out))
 }
 
-fn view(rights: Option<&Rights>) -> SessionView {
+/// True for the requests that log in or out. They need no user, and change nothing in the cluster.
+pub(super) fn is_login(method: &Method, path: &str) -> bool {
+    match path.strip_prefix(PATH) {
+        Some("") => !method.is_safe(),
+        rest => matches!(rest, Some("/oidc" | "/oidc/callback")),
+    }
+}
+
+pub(super) fn view(rights: Option<&Rights>) -> SessionView {
     SessionView {
         user: rights.map(|rights| rights.principal().trim_start_matches("User:").to_owned()),
         may_change: rights.is_none_or(|rights| rights.sees_cluster(Operation::Alter)),
@@ -116,9 +123,9 @@ async fn sign_in(
         .await
         .map_err(|why| ApiError::new(StatusCode::UNAUTHORIZED, "NOT_SIGNED_IN", why))?;
     // Another session of the same browser is over then.
-    ids(&headers).into_iter().for_each(|id| authenticator.sign_out(id));
-    let cookie = cookie(&headers, &id, SESSION.as_secs())?;
-    Ok(([(header::SET_COOKIE, cookie)], Json(view(Some(&rights)))).into_response())
+    let mut set = end_all(&node, &headers).await;
+    set.push(cookie(&headers, &id, SESSION)?);
+    Ok(with_cookies(set, Json(view(Some(&rights)))))
 }
 
 /// Logs out.
@@ -130,11 +137,28 @@ async fn sign_in(
     responses((status = 204), (status = "default", body = Refused))
 )]
 async fn sign_out(State(node): State<Arc<Node>>, headers: HeaderMap) -> Result<Response, ApiError> {
+    let mut set = end_all(&node, &headers).await;
+    set.push(cookie(&headers, "", Duration::ZERO)?);
+    Ok(with_cookies(set, StatusCode::NO_CONTENT))
+}
+
+/// Ends the sessions that a browser shows. Returns what removes the cookies of single sign-on.
+pub(super) async fn end_all(node: &Node, headers: &HeaderMap) -> Vec<HeaderValue> {
     if let Some(authenticator) = &node.authenticator {
-        ids(&headers).into_iter().for_each(|id| authenticator.sign_out(id));
+        ids(headers).into_iter().for_each(|id| authenticator.sign_out(id));
     }
-    let cookie = cookie(&headers, "", 0)?;
-    Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie)]).into_response())
+    match &node.oidc {
+        Some(oidc) => oidc.end(headers).await,
+        None => Vec::new(),
+    }
+}
+
+pub(super) fn with_cookies(
+    cookies: impl IntoIterator<Item = HeaderValue>,
+    response: impl IntoResponse,
+) -> Response {
+    let cookies = cookies.into_iter().map(|cookie| (header::SET_COOKIE, cookie));
+    (AppendHeaders(cookies), response).into_response()
 }
 
 /// Returns the port by which the browser knows this node.
@@ -144,27 +168,19 @@ fn port(headers: &HeaderMap) -> &str {
     if port.bytes().all(|byte| byte.is_ascii_digit()) { port } else { "" }
 }
 
-fn cookie(headers: &HeaderMap, id: &str, lasts_s: u64) -> Result<HeaderValue, ApiError> {
+fn cookie(headers: &HeaderMap, id: &str, lasts: Duration) -> Result<HeaderValue, ApiError> {
     let port = port(headers);
     // The browser's own word counts, as a proxy may speak TLS for this node.
     let origin = headers.get(header::ORIGIN).and_then(|origin| origin.to_str().ok());
-    let (begins, ends) = match origin.is_some_and(|origin| origin.starts_with("https://")) {
-        true => (SECURE, "; Secure"),
-        false => ("", ""),
-    };
-    let text = format!(
-        "{begins}{NAME}{port}={id}; Path=/; HttpOnly; SameSite=Strict; Max-Age={lasts_s}{ends}"
-    );
-    HeaderValue::from_str(&text).map_err(|_| ApiError::invalid("the Host header is wrong"))
+    let begins = if origin.is_some_and(|it| it.starts_with("https://")) { SECURE } else { "" };
+    cookies::set(&format!("{begins}{NAME}{port}"), id, lasts)
+        .ok_or_else(|| ApiError::invalid("the Host header is wrong"))
 }
 
 /// Returns the sessions that a browser shows.
 pub(super) fn ids(headers: &HeaderMap) -> Vec<&str> {
     let port = port(headers);
-    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
-    let pairs =
-        cookies.flat_map(|value| value.split(';')).filter_map(|it| it.trim().split_once('='));
-    let own = pairs.filter(|(name, _)| {
+    let own = cookies::shown(headers).filter(|(name, _)| {
         name.strip_prefix(SECURE).unwrap_or(name).strip_prefix(NAME) == Some(port)
     });
     own.map(|(_, id)| id).collect()
@@ -179,10 +195,10 @@ mod tests {
     fn session_cookie_is_per_port_and_http_only() {
         let mut headers = HeaderMap::new();
         headers.insert(header::HOST, "localhost:8080".parse().unwrap());
-        let plain = cookie(&headers, "x", 0).unwrap();
+        let plain = cookie(&headers, "x", Duration::ZERO).unwrap();
         assert_eq!(plain, "ottla-8080=x; Path=/; HttpOnly; SameSite=Strict; Max-Age=0");
         headers.insert(header::ORIGIN, "https://localhost:8080".parse().unwrap());
-        let secure = cookie(&headers, "x", 0).unwrap();
+        let secure = cookie(&headers, "x", Duration::ZERO).unwrap();
         let expected = "__Host-ottla-8080=x; Path=/; HttpOnly; SameSite=Strict; Max-Age=0; Secure";
         assert_eq!(secure, expected);
         let all = "ottla-8081=a; ottla-8080=b;__Host-ottla-8080=c; x; other=d";

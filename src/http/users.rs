@@ -33,7 +33,7 @@ pub(super) async fn authenticate(
     // Who signs in or out shows no more than that.
     let is_open = is_about_health(&path)
         || (method.is_safe() && assets::has(&path))
-        || (!method.is_safe() && path == session::PATH);
+        || session::is_login(&method, &path);
     if !is_open && !path.starts_with("/metrics") && lacks_authorizer(&node) {
         let message = "the brokers have ACLs, and this controller cannot check them: set \
                        authorizer.class.name here too, or ask a broker";
@@ -51,7 +51,15 @@ pub(super) async fn authenticate(
     let sessions = session::ids(request.headers());
     let certified = peer.user.get().map(String::as_str);
     let address = peer.address.ip();
-    let rights = match authenticator.admit(shown.as_deref(), &sessions, certified, address).await {
+    let signed_on = match node.oidc.as_ref().filter(|_| shown.is_none()) {
+        Some(oidc) => oidc.admit(request.headers(), address).await,
+        None => None,
+    };
+    let admitted = match signed_on {
+        Some(rights) => Ok(rights),
+        None => authenticator.admit(shown.as_deref(), &sessions, certified, address).await,
+    };
+    let rights = match admitted {
         Ok(rights) => rights,
         Err(why) => {
             let error = ApiError::new(StatusCode::UNAUTHORIZED, "NOT_SIGNED_IN", why);

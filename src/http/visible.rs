@@ -59,6 +59,13 @@ impl Visible {
         self.allows(Operation::Describe, ResourceType::TransactionalId, id)
     }
 
+    /// True if an ACL denies Describe, as opposed to none allowing it.
+    pub fn is_denied(&self, resource_type: ResourceType, name: &str) -> bool {
+        self.rights
+            .as_ref()
+            .is_some_and(|it| it.is_denied(Operation::Describe, resource_type, name))
+    }
+
     /// False if free text may name something that the user is denied. Nothing marks the names in it, so
     /// this errs towards hiding.
     pub fn text(&self, text: &str) -> bool {

@@ -67,8 +67,10 @@ def browser():
             executable_path=shutil.which("chromium"), args=["--disable-gpu", *sandbox]
         )
 
-        def window(theme: str = "light", width: int = 1280) -> Window:
-            context = chromium.new_context(viewport={"width": width, "height": 800}, color_scheme=theme)
+        def window(theme: str = "light", width: int = 1280, checks_certificates: bool = True) -> Window:
+            context = chromium.new_context(
+                viewport={"width": width, "height": 800}, color_scheme=theme, ignore_https_errors=not checks_certificates
+            )
             return Window(context.new_page())
 
         yield window

@@ -22,6 +22,9 @@ PAGES = [
     ("cluster", ".list td", "leader"),
     ("cluster", ".facts", "metadata.version 4.4-IV2"),
     ("mirrors", ".empty", "ottla mirror start"),
+    ("security", ".empty", "authorizer.class.name"),
+    ("security/users", ".empty", "no SCRAM users"),
+    ("security/quotas", ".empty", "no quotas"),
     ("timeline", ".story", TOPIC),
 ]
 

@@ -12,6 +12,15 @@ need_package tmux 'console: ottla watch' || true
 . tests/three_brokers.sh
 
 use_python tests/console/requirements.txt cryptography playwright schemathesis prometheus_client
+# A provider for single sign-on.
+oidc=$target/console-oidc
+install_provider() {
+  cmp -s tests/console/oidc/package.json "$oidc/fetched.json" && return
+  mkdir -p "$oidc" && cp tests/console/oidc/package.json "$oidc" &&
+    npm install --prefix "$oidc" --silent --no-audit --no-fund --no-package-lock --ignore-scripts &&
+    cp "$oidc/package.json" "$oidc/fetched.json"
+}
+if command -v npm >/dev/null && install_provider; then export OIDC_PROVIDER=$oidc/node_modules; fi
 start_brokers
 
 export DEV_LOG="$work/dev.log" BOOTSTRAP="${BOOTSTRAP%%,*}" WORK="$work"

@@ -2,11 +2,11 @@
 //!
 //! - [`args`]: the flags and their valid combinations; [`rules`]: what they say as rules and filters
 //! - [`text`]: rules as Kafka's tool prints them
-//! - [`explain`]: which rule decides, in plain words
 
 mod args;
-mod explain;
 mod rules;
+#[cfg(test)]
+mod tests;
 mod text;
 
 use std::collections::BTreeSet;
@@ -19,10 +19,8 @@ use crate::connection::connect;
 use crate::kafka_name;
 pub use args::AclsArgs;
 use args::Action;
-use explain::{Explainer, Facts, Question};
-use ottla_client::configs::{Resource, ResourceType};
 use ottla_client::{ClientFailure, Cluster};
-use ottla_security::acl::{Acl, AclFilter};
+use ottla_security::acl::{Acl, AclFilter, Explainer, Question, is_nowhere};
 use ottla_types::ErrorCode;
 use ottla_types::text::printable;
 use rules::{AccessEntry, Target};
@@ -109,7 +107,7 @@ async fn add(cluster: &Cluster, acls: Vec<Acl>) -> anyhow::Result<ExitCode> {
         writeln!(out, "{}", text::exists(acl))?;
     }
     let hosts: BTreeSet<&str> = new.iter().map(|acl| acl.host.as_str()).collect();
-    for host in hosts.into_iter().filter(|host| rules::is_nowhere(host)) {
+    for host in hosts.into_iter().filter(|host| is_nowhere(host)) {
         let host = printable(host);
         eprintln!("WARN an ACL for '{host}' never applies: write an IP address, or * for any");
     }
@@ -182,18 +180,7 @@ async fn explain(
         }
         rules => hinted(rules)?,
     };
-    let node = cluster.nodes().await?.into_keys().next().context("no broker is there to ask")?;
-    let resource = Resource { resource_type: ResourceType::Broker, name: node.to_string() };
-    let configs = hinted(cluster.describe_config(&resource).await)?;
-    let value = |key: &str| {
-        let found = configs.iter().find(|config| config.name == key);
-        found.and_then(|config| config.value.clone()).unwrap_or_default()
-    };
-    let facts = Facts {
-        rules,
-        super_users: value("super.users"),
-        allows_without_rules: value("allow.everyone.if.no.acl.found") == "true",
-    };
+    let facts = hinted(cluster.access_facts(rules).await)?;
     let explainer = Explainer::new(&facts, connection);
     let mut answers: Vec<_> = questions.iter().map(|question| explainer.answer(question)).collect();
     // Of a super user there is only one thing to say.

@@ -1,14 +1,13 @@
 //! Reads the flags as rules, as filters and as questions.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 
 use anyhow::bail;
 
 use super::args::AclsArgs;
-use super::explain::Question;
 use ottla_security::acl::{
-    Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType,
+    Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, Question, ResourceType,
+    written_host,
 };
 
 /// Resources that the flags name.
@@ -49,21 +48,6 @@ impl AccessEntry {
             permission: acl.permission,
         }
     }
-}
-
-/// Brokers compare the text of addresses, and write IPv6 in full, as Java does. A rule for `::1`
-/// would never apply.
-pub(super) fn address(host: &str) -> String {
-    match host.trim().parse().map(|address: IpAddr| address.to_canonical()) {
-        Ok(IpAddr::V6(address)) => address.segments().map(|part| format!("{part:x}")).join(":"),
-        Ok(IpAddr::V4(address)) => address.to_string(),
-        Err(_) => host.trim().to_owned(),
-    }
-}
-
-/// True for a name: no client comes from there, since rules compare addresses.
-pub(super) fn is_nowhere(host: &str) -> bool {
-    host != Acl::ANY && !host.contains('/') && host.parse::<IpAddr>().is_err()
 }
 
 impl AclsArgs {
@@ -138,7 +122,7 @@ impl AclsArgs {
         for (permission, principals, hosts) in sides {
             let hosts = match hosts.is_empty() {
                 true => vec![Acl::ANY.to_owned()],
-                false => hosts.iter().map(|host| address(host)).collect(),
+                false => hosts.iter().map(|host| written_host(host)).collect(),
             };
             for (principal, host) in
                 principals.iter().flat_map(|it| hosts.iter().map(move |host| (it, host)))
@@ -195,7 +179,7 @@ impl AclsArgs {
             questions.extend(self.principal.iter().flat_map(|principal| {
                 operations.iter().map(|operation| Question {
                     principal: principal.clone(),
-                    host: self.host.as_deref().map(address),
+                    host: self.host.as_deref().map(written_host),
                     operation: *operation,
                     resource_type: target.resource_type,
                     name: target.name.clone(),
@@ -240,6 +224,7 @@ mod tests {
     #![allow(clippy::unwrap_used, clippy::panic)]
     use super::super::args::tests::args;
     use super::*;
+    use ottla_security::acl::is_nowhere;
 
     #[test]
     fn kafka_documentation_commands_create_the_same_acls() {
@@ -309,7 +294,10 @@ mod tests {
             ("10.0.0.0/8", "10.0.0.0/8", false),
             ("2001:db8::/32", "2001:db8::/32", false),
         ] {
-            assert_eq!((address(host).as_str(), is_nowhere(&address(host))), (written, nowhere));
+            assert_eq!(
+                (written_host(host).as_str(), is_nowhere(&written_host(host))),
+                (written, nowhere)
+            );
         }
     }
 

@@ -21,6 +21,7 @@
 //! - `brokers`: what each broker has; `plans`: spreads that evenly, or takes a broker away; `reassignments`:
 //!   carries plans out, and shows how far they are, by the `pace` of the copying
 //! - `mirrors`: topics on their way here from another cluster
+//! - `security`: ACLs, users and quotas
 //! - `timeline`, `throughput`: the events in the cluster, and its traffic
 //! - `age`: a header for responses that may be out of date
 //! - `events`: a stream of changes in the cluster
@@ -59,6 +60,7 @@ mod reassignments;
 mod schemas;
 mod search;
 mod search_params;
+mod security;
 mod selection;
 mod storage;
 mod streams;
@@ -132,6 +134,15 @@ pub(super) fn router() -> OpenApiRouter<Arc<Node>> {
         .routes(routes!(mirrors::routes::show))
         .routes(routes!(mirrors::routes::promote))
         .routes(routes!(mirrors::routes::stop))
+        .routes(routes!(
+            security::acls::list_acls,
+            security::acls::create_acls,
+            security::acls::delete_acl
+        ))
+        .routes(routes!(security::acls::explain_acls))
+        .routes(routes!(security::users::list_users))
+        .routes(routes!(security::users::set_password, security::users::delete_user))
+        .routes(routes!(security::quotas::list_quotas, security::quotas::change_quotas))
         .routes(routes!(timeline::show))
         .routes(routes!(throughput::show))
         .routes(routes!(events::follow))

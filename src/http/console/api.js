@@ -44,7 +44,8 @@ async function answer(method, path, options) {
 export const get = (path, query, signal) => answer('GET', address(path, query), { signal });
 export const post = (path, body, signal) => answer('POST', address(path), { body, signal });
 export const patch = (path, body) => answer('PATCH', address(path), { body });
-export const remove = (path) => answer('DELETE', address(path));
+export const put = (path, body) => answer('PUT', address(path), { body });
+export const remove = (path, query) => answer('DELETE', address(path, query));
 /** The bytes of an answer that is no JSON. */
 export const content = async (path) =>
   new Uint8Array(await (await ask('GET', address(path), { accept: '*/*' })).arrayBuffer());

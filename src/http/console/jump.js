@@ -9,7 +9,7 @@ import { mayOpen } from './session.js';
 const MOST = 12;
 
 export function jump() {
-  let places = ['Overview', 'Topics', 'Groups', 'Queues', 'Cluster', 'Mirrors', 'Timeline'].map((name) =>
+  let places = ['Overview', 'Topics', 'Groups', 'Queues', 'Cluster', 'Mirrors', 'Security', 'Timeline'].map((name) =>
     ({ name, kind: 'page', path: name === 'Overview' ? [] : [name.toLowerCase()] })).filter(({ path }) => mayOpen(path[0]));
   let matches = [];
   let chosen = 0;

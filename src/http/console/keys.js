@@ -4,14 +4,14 @@ import { h } from './dom.js';
 import { ask } from './dialog.js';
 import { go } from './router.js';
 
-const PLACES = { o: '', t: 'topics', g: 'groups', q: 'queues', c: 'cluster', m: 'mirrors', l: 'timeline' };
+const PLACES = { o: '', t: 'topics', g: 'groups', q: 'queues', c: 'cluster', m: 'mirrors', s: 'security', l: 'timeline' };
 const SHORTCUTS = [
-  ['g then o, t, g, q, c, m, l', 'Overview, topics, groups, queues, cluster, mirrors, timeline (the log of what happened)'],
+  ['g then o, t, g, q, c, m, s, l', 'Overview, topics, groups, queues, cluster, mirrors, security, timeline (the log of what happened)'],
   ['Ctrl K', 'Go to a topic or a group by its name'],
   ['/', 'Search on this page'],
   ['↑ ↓ or k j', 'Move through the rows of a list; also Home, End, Page Up and Page Down'],
   ['Enter', 'Open the row; in a search field, the only match'],
-  ['n', 'New: a topic, or a message in a topic'],
+  ['n', 'New: a topic, a message in a topic, an ACL, a user or a quota'],
   ['Ctrl Enter', 'Send the form'],
   ['d', 'Light, dark, or the system’s setting'],
   ['Esc', 'Close, or cancel a search'],

@@ -9,6 +9,7 @@
 //   records that wait for a time, and waking wakes or cancels those
 // - brokers: their list; moving shows what a plan for them costs, and how far it is
 // - mirrors: topics on their way here from another cluster; promotion makes them writable
+// - security: acls, users, quotas
 // - parts: table, chart, story, dialog, notices; dom draws them, format writes numbers and times
 // - what is asked and heard: api (requests), live (events), fresh (both, for what is shown)
 // - who uses the console: session, signin
@@ -34,9 +35,10 @@ const PAGES = {
   queue: () => import('./queue.js'),
   cluster: () => import('./cluster.js'),
   mirrors: () => import('./mirrors.js'),
+  security: () => import('./security.js'),
   timeline: () => import('./timeline.js'),
 };
-const ONE = { topics: 'topic', groups: 'group', queues: 'queue' };
+const ONE = { topics: 'topic', groups: 'group', queues: 'queue', security: 'security' };
 
 let leaving = new AbortController();
 // Pages need to know whether anything may be changed.
@@ -48,7 +50,7 @@ async function show(place) {
   const { signal } = leaving;
   const [section = '', name] = place.path;
   const main = document.getElementById('main');
-  arrived(section, name);
+  arrived(section, section === 'security' ? undefined : name);
   try {
     const [page] = await Promise.all([(PAGES[name ? ONE[section] : section] ?? PAGES[''])(), known]);
     if (signal.aborted) return;

@@ -6,7 +6,7 @@ import { get, remove } from './api.js';
 export const me = { user: null, may_change: true, may_change_resources: true, may_describe_cluster: true };
 
 /** False for the pages about the whole cluster, if the user may not describe it. */
-export const mayOpen = (section) => me.may_describe_cluster || !['cluster', 'mirrors', 'timeline'].includes(section);
+export const mayOpen = (section) => me.may_describe_cluster || !['cluster', 'mirrors', 'security', 'timeline'].includes(section);
 
 export function know(session) {
   Object.assign(me, session);

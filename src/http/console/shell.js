@@ -11,7 +11,8 @@ import { sentence } from './story.js';
 
 const THEMES = { auto: ['light', '◐ Auto'], light: ['dark', '○ Light'], dark: ['auto', '● Dark'] };
 const TITLES = {
-  '': 'Overview', topics: 'Topics', groups: 'Groups', queues: 'Queues', cluster: 'Cluster', mirrors: 'Mirrors', timeline: 'Timeline',
+  '': 'Overview', topics: 'Topics', groups: 'Groups', queues: 'Queues', cluster: 'Cluster', mirrors: 'Mirrors',
+  security: 'Security', timeline: 'Timeline',
 };
 
 const byId = (id) => document.getElementById(id);

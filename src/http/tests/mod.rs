@@ -7,6 +7,7 @@ mod moving;
 mod parity;
 mod queues;
 mod revoking;
+mod security;
 mod sleepers;
 mod users;
 mod visible;

@@ -156,6 +156,17 @@ impl HttpAuthenticator {
         Ok((id, self.rights(login, Some(digest), address)))
     }
 
+    /// Returns what a user may do whose ID token the caller has verified, while `is_signed_in` says so.
+    pub fn admit_verified(
+        &self,
+        user: &str,
+        is_signed_in: impl Fn() -> bool + Send + Sync + 'static,
+        address: IpAddr,
+    ) -> Rights {
+        let rights = self.authority.rights_of(format!("User:{user}").into(), address);
+        rights.lasting_while(|| true, is_signed_in)
+    }
+
     /// Ends a session.
     pub fn sign_out(&self, id: &str) {
         self.sessions.lock().remove(&self.digest(id));

@@ -7,8 +7,10 @@
 //! - `clients`: finds the rules that apply to a client
 //! - `patterns`: finds the patterns that apply to the name of a resource
 //! - `index`: rules on what a client wants to do
+//! - `explain`: says in words which rule decides
 
 mod clients;
+mod explain;
 mod filter;
 mod index;
 mod kinds;
@@ -18,7 +20,8 @@ mod rule;
 #[cfg(test)]
 mod tests;
 
+pub use explain::{AclExplanation, Explainer, Facts, Question};
 pub use filter::{AclFilter, PatternFilter};
 pub use index::{AccessRequest, AclIndex, Ruling};
 pub use kinds::{Operation, PatternType, Permission, ResourceType};
-pub use rule::Acl;
+pub use rule::{Acl, is_nowhere, written_host};

@@ -1,6 +1,7 @@
 //! One rule, and what makes it valid.
 
 use std::fmt;
+use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
@@ -95,6 +96,23 @@ impl Acl {
     pub(super) fn is_for_every_name(&self) -> bool {
         self.pattern_type == PatternType::Literal && self.name == Self::ANY
     }
+}
+
+/// Brokers compare the text of addresses, and write IPv6 in full, as Java does. A rule for `::1`
+/// would never apply.
+#[must_use]
+pub fn written_host(host: &str) -> String {
+    match host.trim().parse().map(|address: IpAddr| address.to_canonical()) {
+        Ok(IpAddr::V6(address)) => address.segments().map(|part| format!("{part:x}")).join(":"),
+        Ok(IpAddr::V4(address)) => address.to_string(),
+        Err(_) => host.trim().to_owned(),
+    }
+}
+
+/// True for a name: no client comes from there, since rules compare addresses.
+#[must_use]
+pub fn is_nowhere(host: &str) -> bool {
+    host != Acl::ANY && !host.contains('/') && host.parse::<IpAddr>().is_err()
 }
 
 impl fmt::Display for Acl {

@@ -166,7 +166,7 @@ fn missing(name: &str) -> SettingFault {
     SettingFault::new(&key, message)
 }
 
-fn encode(text: &str) -> String {
+pub(super) fn encode(text: &str) -> String {
     utf8_percent_encode(text, IN_FORMS).to_string()
 }
 
@@ -194,11 +194,17 @@ impl IssuedToken {
                 lasts: Duration::from_secs(seconds),
             });
         }
-        let mut reason = format!("the answer is HTTP status {status}, without a token");
-        for said in [text("error"), text("error_description")].into_iter().flatten() {
-            reason.push_str(": ");
-            reason.extend(printable(said).chars().take(300));
-        }
-        Err(reason)
+        Err(reason_of(status, &json))
     }
+}
+
+/// What an issuer says in a response without a token.
+pub(super) fn reason_of(status: u16, json: &Value) -> String {
+    let text = |name: &str| json.get(name)?.as_str().filter(|text| !text.trim().is_empty());
+    let mut reason = format!("the answer is HTTP status {status}, without a token");
+    for said in [text("error"), text("error_description")].into_iter().flatten() {
+        reason.push_str(": ");
+        reason.extend(printable(said).chars().take(300));
+    }
+    reason
 }

@@ -6,6 +6,7 @@
 //! the time.
 //!
 //! The client's side is in `grant`, its request for a token, and `assertion`, what it signs for that.
+//! `oidc` gets and checks the token of somebody who logs in with a browser.
 
 mod algorithm;
 mod assertion;
@@ -14,6 +15,7 @@ mod error;
 mod grant;
 mod keys;
 mod message;
+mod oidc;
 #[cfg(test)]
 mod tests;
 mod token;
@@ -24,6 +26,9 @@ pub use error::{BearerError, KeysError};
 pub use grant::{Assertion, IssuedToken, TokenRequest};
 pub use keys::Keys;
 pub use message::{FirstMessage, is_extension, read_first_message, refusal, write_first_message};
+pub use oidc::{
+    IdToken, IdTokenError, OidcClient, OidcLogin, ProviderMetadata, is_protected, read_id_token,
+};
 pub use token::{Terms, Token, verify};
 pub use unsecured::read_unsecured;
 

@@ -97,6 +97,43 @@ impl KafkaUser {
             "AlterPartitionReassignments" => {
                 self.call(new!(AlterPartitionReassignmentsRequest), 0).await
             }
+            _ => self.about_access(api).await,
+        }
+    }
+
+    async fn about_access(&self, api: &str) -> Verdict {
+        match api {
+            "DescribeAcls" => {
+                // 1 stands for any.
+                let request = new!(describe_acls::DescribeAclsRequest, resource_type_filter: 1_i8,
+                    pattern_type_filter: 1_i8, operation: 1_i8, permission_type: 1_i8);
+                self.call(request, 3).await
+            }
+            "CreateAcls" => {
+                let acl = new!(create_acls::AclCreation);
+                self.call(new!(create_acls::CreateAclsRequest, creations: [acl]), 3).await
+            }
+            "DeleteAcls" => {
+                let filter = new!(delete_acls::DeleteAclsFilter);
+                self.call(new!(delete_acls::DeleteAclsRequest, filters: [filter]), 3).await
+            }
+            "DescribeUserScramCredentials" => {
+                use describe_user_scram_credentials::*;
+                self.call(new!(DescribeUserScramCredentialsRequest), 0).await
+            }
+            "AlterUserScramCredentials" => {
+                use alter_user_scram_credentials::*;
+                let deletion = new!(ScramCredentialDeletion);
+                self.call(new!(AlterUserScramCredentialsRequest, deletions: [deletion]), 0).await
+            }
+            "DescribeClientQuotas" => {
+                self.call(new!(describe_client_quotas::DescribeClientQuotasRequest), 1).await
+            }
+            "AlterClientQuotas" => {
+                use alter_client_quotas::*;
+                let entry = new!(AlterClientQuotasEntry);
+                self.call(new!(AlterClientQuotasRequest, entries: [entry]), 1).await
+            }
             _ => panic!("no such request: {api}"),
         }
     }

@@ -1,0 +1,9 @@
+//! Who may connect and do what. Each route sends the requests of Kafka's tools, as its user.
+//!
+//! - `acls`: lists, creates, deletes and explains ACLs
+//! - `users`: the users of SCRAM
+//! - `quotas`: client quotas
+
+pub(super) mod acls;
+pub(super) mod quotas;
+pub(super) mod users;

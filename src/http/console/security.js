@@ -1,0 +1,19 @@
+// Who may connect and do what: ACLs, users and quotas, each with an address of its own.
+
+import { acls } from './acls.js';
+import { h } from './dom.js';
+import { quotas } from './quotas.js';
+import { link } from './router.js';
+import { users } from './users.js';
+
+const TABS = new Map([['', ['ACLs', acls]], ['users', ['Users', users]], ['quotas', ['Quotas', quotas]]]);
+
+export function show(main, { path: [, wanted], query }, signal) {
+  const tab = TABS.has(wanted) ? wanted : '';
+  const actions = h('div.actions');
+  main.append(
+    h('div.head', null, h('h1', null, 'Security'), actions),
+    h('nav.tabs', { 'aria-label': 'Security' }, [...TABS].map(([at, [text]]) =>
+      h('a', { href: link(['security', at].filter(Boolean)), 'aria-current': at === tab ? 'page' : null }, text))),
+    TABS.get(tab)[1](actions, query, signal));
+}
