@@ -125,7 +125,7 @@ impl Rules {
         if !is_same_site || !(is_for_programs || headers.contains_key(CONSOLE_HEADER)) {
             return Err(cross_site(
                 "what changes something must bear the header 'X-Ottla-Console: 1' and come from no \
-                 other site",
+                 other site; behind a proxy, name its host in ottla.http.host.names",
             ));
         }
         let changes = !session::is_login(method, path) && !programs::is_reading(method, path);

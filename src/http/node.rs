@@ -102,12 +102,8 @@ impl Node {
         );
         let oidc = live.started_with().oidc.clone().zip(server.http_authenticator());
         let oidc = oidc.map(|(client, authenticator)| {
-            SingleSignOn::new(
-                client,
-                authenticator,
-                server.controller().metadata(),
-                Arc::clone(&clock),
-            )
+            let (http, metadata) = (&live.started_with().http, server.controller().metadata());
+            SingleSignOn::new(client, http, authenticator, metadata, Arc::clone(&clock))
         });
         Ok(Node {
             probe: server.health_probe(),

@@ -15,6 +15,7 @@ use crate::error::ApiError;
 use ottla_node::security::Rights;
 use ottla_security::ANONYMOUS;
 use ottla_security::acl::{Acl, Operation, ResourceType};
+use ottla_types::ErrorCode;
 
 pub(super) const NOT_ALLOWED: &str = "NOT_ALLOWED";
 
@@ -112,6 +113,13 @@ impl UserRights {
             true => Ok(()),
             false => Err(forbidden(operation, resource_type, name)),
         }
+    }
+
+    /// Fails on a node without an authorizer. Its clients are unknown, and brokers may take them for the node.
+    pub fn require_login(&self) -> Result<(), ApiError> {
+        let message = "nobody logs in at this node, so it changes no user and no ACL: set authorizer.class.name, \
+                       or use ottla configs and ottla acls";
+        self.rights().map(drop).ok_or_else(|| ApiError::kafka(ErrorCode::SecurityDisabled, message))
     }
 
     pub fn require_read(&self, topic: &str) -> Result<(), ApiError> {

@@ -10,7 +10,7 @@ from launcher import cluster, ottla, running
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:ANONYMOUS;User:root",
 })
-NAME = "<img src=x> o'hara/?#"
+NAME = "<img src=x> o'hara/?# with-a-name-as-long-as-some-providers-give@subsidiary.example.com"
 os.environ["CONSOLE"] = NODE.url
 from browser import browser, expect  # It reads the address.
 
@@ -105,15 +105,32 @@ def viewer_changes_nothing(window):
     one.open("security/users")
     one.sees("main tr", "root")
     assert one.page.get_by_role("button", name="Delete").count() == 0
+    one.page.get_by_role("link", name="root", exact=True).click()
+    one.sees("main", "0 ACLs of User:root")
+    for width in (1280, 1161, 861, 800, 400):
+        one.page.set_viewport_size({"width": width, "height": 800})
+        assert one.page.evaluate("document.documentElement.scrollWidth") <= width, f"a long name does not fit into {width} px"
     one.open("security/quotas")
     one.sees("main .error", "DescribeConfigs")
+    return one
+
+
+def other_tabs_follow_a_login(window):
+    one = window()
+    one.open("topics")
+    tab = one.page.context.new_page()
+    tab.goto(NODE.url)
+    expect(tab.locator("dialog")).to_be_visible()
+    fill(one, {"User": "root", "Password or token": "secret"}, "Log in")
+    expect(tab.locator("#leave")).to_have_text("Log out root")
+    tab.close()
     return one
 
 
 def main():
     with running([NODE]), browser() as window:
         tool("configs", "--alter", "--user", "root", "--add-config", "SCRAM-SHA-512=[password=secret]")
-        one = logged_in(window, "root", "secret", "security")
+        one = other_tabs_follow_a_login(window)
         one.sees("#leave", "Log out root")
         users(one)
         acls(one)

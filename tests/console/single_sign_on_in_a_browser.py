@@ -28,7 +28,7 @@ ISSUER, CONSOLE = f"https://127.0.0.1:{PROVIDER_PORT}", f"https://localhost:{BAL
 NODES = cluster(FOLDER, 3, {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:ANONYMOUS",
-    "ottla.http.host.names": "localhost",
+    "ottla.http.host.names": "localhost,console.shop.test",
     "ottla.http.oidc.issuer.url": ISSUER,
     "ottla.http.oidc.client.id": "console",
     "ottla.http.oidc.client.secret": "se:cret +%",
@@ -109,6 +109,7 @@ def logs_in_and_out(window):
     assert users(cookies) == {ADA}
     [(name, (secret, token))] = [(name, value.split(".", 1)) for name, value in cookies.items()]
     assert users({name: f"{secret[::-1]}.{token}"}) == {None}, "an ID token alone is no session"
+    assert users({name.removeprefix("__Host-"): cookies[name]}) == {None}, "another host could have set this cookie"
 
     provider_is(away=True)
     assert users(cookies) == {ADA}, "sessions go on while the provider is away"
@@ -118,7 +119,11 @@ def logs_in_and_out(window):
     assert users(cookies) == {ADA}, "and after a restart"
 
     one.open("topics")
-    one.page.locator("#leave").click()
+    tab = one.page.context.new_page()
+    tab.goto(CONSOLE)
+    tab.get_by_text(f"Log out {ADA}").wait_for()
+    with tab.expect_event("load"):
+        one.page.locator("#leave").click()
     one.sees("dialog h2", "Log in")
     assert cookies_of(one) == {}
     assert None in users(cookies), "the node that took the logout refuses a copy of the cookies"
@@ -175,7 +180,7 @@ def absent_provider_is_reported(window):
     until("the last discovery to be outdated", lambda: all(begins_at(node) == 503 for node in NODES))
     begin(one)
     is_refused(one, "/.well-known/openid-configuration")
-    provider_is(newKey=True)
+    provider_is()
     until("the provider to be found again", lambda: all(begins_at(node) == 200 for node in NODES))
 
 
@@ -195,18 +200,22 @@ def session_ends_with_its_token(window):
     one = finish(at_provider(window), name)
     one.sees("#leave", f"Log out {name}", "a long token, and a name that stays text")
     one.page.context.close()
-    one = at_provider(window)
-    provider_is(claims={"exp": int(time.time()) + 15})
-    with one.page.expect_response("**/callback") as finished:
-        finish(one)
+    # On a slow machine a short token expires before it arrives.
+    for lasts_s in (10, 40):
+        one = at_provider(window)
+        provider_is(claims={"exp": int(time.time()) + lasts_s})
+        with one.page.expect_response("**/callback") as finished:
+            finish(one)
+        if finished.value.ok:
+            break
     cookies = dict(it.split(";")[0].split("=") for it in finished.value.header_values("set-cookie"))
-    # On a slow machine the token may have expired by now: then there was no session.
-    assert finished.value.status in (200, 401)
+    assert any(cookies.values())
     one.sees("dialog h2", "Log in", "the open page notices")
     assert users(cookies) == {None}
-    provider_is()
+    provider_is(newKey=True)
     begin(one)
     one.sees("#leave", f"Log out {ADA}", "the provider still knows the user")
+    assert users(cookies_of(one)) == {ADA}, "also the nodes that did not begin the login fetch the new key"
 
 
 def main():

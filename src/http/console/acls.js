@@ -7,7 +7,7 @@ import { plural } from './format.js';
 import { fresh } from './fresh.js';
 import { canChangeCluster } from './live.js';
 import { badge, copy, empty } from './notices.js';
-import { keep } from './router.js';
+import { keep, link } from './router.js';
 import { me } from './session.js';
 import { table } from './table.js';
 
@@ -20,8 +20,8 @@ const permission = (acl) => badge(acl.permission, acl.permission === 'Deny' ? 'b
 const words = (acl) => Object.values(acl).join(' ');
 
 export function acls(actions, query, signal) {
-  if (!me.user) {
-    return empty('Everybody may do everything', h('p', null, 'To enforce ACLs, set authorizer.class.name on every node.'));
+  if (me.user === null) {
+    return empty('This node has no authorizer', h('p', null, 'To enforce ACLs, set authorizer.class.name on every node.'));
   }
   const alert = h('div');
   const found = h('span.hint', { role: 'status' });
@@ -34,18 +34,20 @@ export function acls(actions, query, signal) {
     empty: () => all && nothing(all),
     columns: [
       column('Principal', 'principal'),
-      column('Permission', 'permission', { width: '6.5rem', cell: permission }),
-      column('Operation', 'operation'),
-      column('Type', 'resource_type', { class: 'roomy', width: '9rem' }),
-      column('Name', 'name', { class: 'mono', cell: (acl) => [acl.name, acl.pattern_type === 'Prefixed' && h('span.hint', null, ' prefixed')] }),
-      column('Host', 'host', { class: 'mono roomy', width: '11rem' }),
+      column('Permission', 'permission', { width: '5.5rem', cell: permission }),
+      column('Operation', 'operation', { width: '7.5rem' }),
+      column('Type', 'resource_type', { class: 'roomy', width: '6rem' }),
+      column('Name', 'name', { cell: (acl) => h('span', { title: acl.name }, acl.pattern_type === 'Prefixed' && [badge('prefix', 'ink'), ' '], acl.name) }),
+      column('Host', 'host', { class: 'mono roomy', width: '8rem' }),
     ],
   });
   const filter = () => {
     if (!all) return;
     const wanted = text.value.toLowerCase().split(/\s+/);
-    const shown = all.acls.filter((acl) => wanted.every((word) => words(acl).toLowerCase().includes(word)));
-    draw(found, plural(shown.length, 'ACL'), all.hidden > 0 && `; ${all.hidden} more on what you may not describe`);
+    const shown = all.acls.filter((acl) => (!query.principal || acl.principal === query.principal)
+      && wanted.every((word) => words(acl).toLowerCase().includes(word)));
+    draw(found, plural(shown.length, 'ACL'), query.principal && [` of ${query.principal} (`, h('a', { href: link(['security']) }, 'show all'), ')'],
+      all.hidden > 0 && `; ${all.hidden} more on what you may not describe`);
     list.set(shown);
   };
   const text = search('Search ACLs', { value: query.q ?? '', oninput: () => { keep({ q: text.value }); filter(); } });

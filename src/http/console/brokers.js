@@ -83,10 +83,10 @@ function spare({ node_id: node, state: is, arriving, is_controller: isController
   if (arriving) return null;
   const say = (fact, ...more) => h('div.notice.calm', { key: node, role: 'status' }, h('span', null, h('b', null, fact), more));
   if (is === 'fenced') return say(`Broker ${node} is away and has no partitions.`, ' If it will not come back, remove it.');
-  const disks = ' Before you discard its disks, look for .damaged files and stray logs on them: they have not moved.';
+  const disks = ' Before you discard its disks, look for .damaged files and -stray folders: they have not moved, and may have the last copy of records.';
   if (!isController) {
     return say(`Broker ${node} has no partitions, and may be switched off.`, disks, isCordoned
-      ? [' It gets no new ones. If it is to stay after all:', open(node, again)]
+      ? [' The broker gets no new partitions. If it is to stay after all:', open(node, again)]
       : ' If it is to stay, “Balance” gives it its share.');
   }
   return say(`Broker ${node} has no partitions, but it is also one of the ${plural(controllers.length, 'controller')}.`,

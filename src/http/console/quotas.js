@@ -1,6 +1,6 @@
 // Client quotas, a row for each entity.
 
-import { patch } from './api.js';
+import { ApiError, patch } from './api.js';
 import { ask, field, select } from './dialog.js';
 import { draw, h } from './dom.js';
 import { bytes } from './format.js';
@@ -9,20 +9,21 @@ import { canChange } from './live.js';
 import { empty } from './notices.js';
 import { table } from './table.js';
 
-const perSecond = (value) => `${value}/s`;
-// Kafka's key, its column, its unit, and how a value is written.
+// Kafka's key, its unit, and how the list writes a value.
 const KEYS = [
-  ['producer_byte_rate', 'Produce', 'Bytes per second, on each broker.', (value) => perSecond(bytes(value))],
-  ['consumer_byte_rate', 'Consume', 'Bytes per second, on each broker.', (value) => perSecond(bytes(value))],
-  ['request_percentage', 'Request time', 'Percent of one thread.', (value) => `${value} %`],
-  ['controller_mutation_rate', 'Partitions', 'Partitions created and deleted per second.', perSecond],
-  ['connection_creation_rate', 'Connections', 'New connections per second.', perSecond],
+  ['producer_byte_rate', 'Bytes per second, on each broker.', (value) => `produce ${bytes(value)}/s`],
+  ['consumer_byte_rate', 'Bytes per second, on each broker.', (value) => `consume ${bytes(value)}/s`],
+  ['request_percentage', 'Percent of one thread.', (value) => `request time ${value} %`],
+  ['controller_mutation_rate', 'Partitions created and deleted per second.', (value) => `${value} partitions/s`],
+  ['connection_creation_rate', 'New connections per second.', (value) => `${value} connections/s`],
 ];
 const PARTS = { user: 'User', 'client-id': 'Client id', ip: 'IP address' };
 const KINDS = [['user', 'A user'], ['client-id', 'A client id'], ['user client-id', 'A client id of a user'], ['ip', 'An IP address']];
 
 const named = (entity) => Object.keys(PARTS).filter((part) => part in entity)
   .map((part) => (entity[part] === null ? `${PARTS[part]} (default)` : `${PARTS[part]} ${JSON.stringify(entity[part])}`)).join(', ');
+const listed = (values) => KEYS.filter(([key]) => key in values).map(([key, , written]) => written(values[key])).join(', ');
+const titled = (text) => h('span', { title: text }, text);
 const suits = (key, parts) => (key === 'connection_creation_rate') === parts.includes('ip');
 
 export function quotas(actions, query, signal) {
@@ -32,11 +33,8 @@ export function quotas(actions, query, signal) {
     label: 'Quotas', signal, key: (quota) => named(quota.entity), open: (quota) => edit(quota, again), sort: { name: 'Entity' },
     empty: () => isKnown && empty('There are no quotas', h('p', null, 'Each client may use as much as it can get.')),
     columns: [
-      { name: 'Entity', by: (quota) => named(quota.entity), cell: (quota) => named(quota.entity) },
-      ...KEYS.map(([key, name, , written], at) => ({
-        name, class: at < 2 ? 'number' : 'number roomy', width: at < 2 ? '6.5rem' : '8rem', by: (quota) => quota.values[key] ?? Infinity,
-        cell: ({ values }) => (key in values ? h('span', { title: `${key}=${values[key]}` }, written(values[key])) : '–'),
-      })),
+      { name: 'Entity', by: (quota) => named(quota.entity), cell: (quota) => titled(named(quota.entity)) },
+      { name: 'Quotas', cell: (quota) => titled(listed(quota.values)) },
     ],
   });
   const again = fresh(['quotas'], {
@@ -58,7 +56,7 @@ function edit({ entity, values }, changed) {
   };
   const names = new Map(Object.entries(PARTS).map(([part, label]) =>
     [part, labelled(label, 'Leave this empty for the default: each one that has no quota of its own.')]));
-  const numbers = new Map(KEYS.map(([key, , unit]) => [key, labelled(key, unit, { type: 'number', step: 'any', min: 0, value: values[key] })]));
+  const numbers = new Map(KEYS.map(([key, unit]) => [key, labelled(key, unit, { type: 'number', step: 'any', min: 0, value: values[key] })]));
   const parts = () => (entity ? Object.keys(entity) : kind.value.split(' '));
   const follow = () => {
     names.forEach(({ element }, part) => { element.hidden = Boolean(entity) || !parts().includes(part); });
@@ -74,6 +72,7 @@ function edit({ entity, values }, changed) {
     ],
     submit: async () => {
       const typed = [...numbers].filter(([key]) => suits(key, parts())).map(([key, { input }]) => [key, input.value]);
+      if (!entity && typed.every(([, value]) => value === '')) throw new ApiError('INVALID_REQUEST', 'Fill in at least one quota.');
       await patch(['quotas'], {
         entity: entity ?? Object.fromEntries(parts().map((part) => [part, names.get(part).input.value.trim() || null])),
         set: Object.fromEntries(typed.filter(([, value]) => value !== '').map(([key, value]) => [key, Number(value)])),

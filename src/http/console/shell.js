@@ -85,6 +85,7 @@ const tell = soon(() => {
 function user() {
   byId('leave').hidden = !me.user;
   byId('leave').textContent = `Log out ${me.user}`;
+  byId('leave').title = `Log out ${me.user}`;
   for (const anchor of document.querySelectorAll('nav[aria-label=Pages] a, #latest')) {
     anchor.hidden = !mayOpen(anchor.hash.slice('#/'.length));
   }

@@ -1,14 +1,16 @@
 // Who this is, where the node wants to know: by single sign-on, or by a password. It asks over the page, so that
 // nothing typed below is lost.
 
-import { get, post } from './api.js';
+import { ApiError, get, post } from './api.js';
 import { ask, field } from './dialog.js';
 import { draw, h } from './dom.js';
 import { problem } from './notices.js';
-import { isKnown, know } from './session.js';
+import { isKnown, loggedIn, me } from './session.js';
 
 const HERE = location.origin + location.pathname;
 const PLACE = 'place-before-login';
+const FORGOTTEN = 'The login succeeded, but the next request had no session. Allow cookies; behind a load balancer, '
+  + 'a password needs sticky sessions.';
 
 let asking = null;
 
@@ -41,8 +43,9 @@ function singleSignOn(issuer, failure) {
 }
 
 async function until(callback) {
-  let failure = callback && await post(['session', 'oidc', 'callback'], callback).then(() => null, (error) => error);
-  while (!await isKnown()) {
+  let failure = callback && await post(['session', 'oidc', 'callback'], callback).then(loggedIn, (error) => error);
+  // A login that has failed is shown, whatever the node says then.
+  while (!await isKnown() || (failure && me.user === undefined)) {
     const { issuer } = await get(['session', 'oidc']).catch(() => ({}));
     const user = h('input', { name: 'username', autocomplete: 'username', spellcheck: 'false', autofocus: !issuer });
     const secret = h('input', { type: 'password', name: 'password', autocomplete: 'current-password' });
@@ -53,8 +56,10 @@ async function until(callback) {
         field('User', user, 'Leave this empty to log in with a bearer token.'),
         field('Password or token', secret),
       ],
-      submit: async () => know(await post(['session'], user.value
-        ? { user: user.value, password: secret.value } : { token: secret.value })),
+      submit: async () => {
+        loggedIn(await post(['session'], user.value ? { user: user.value, password: secret.value } : { token: secret.value }));
+        if (!await isKnown()) throw new ApiError('NOT_SIGNED_IN', FORGOTTEN);
+      },
     });
     failure = null;
   }

@@ -1,6 +1,6 @@
 // The users of SCRAM: the only ones that the cluster stores.
 
-import { put, remove } from './api.js';
+import { ApiError, put, remove } from './api.js';
 import { ask, field, search } from './dialog.js';
 import { draw, h } from './dom.js';
 import { plural } from './format.js';
@@ -8,13 +8,17 @@ import { fresh } from './fresh.js';
 import { canChangeCluster } from './live.js';
 import { empty } from './notices.js';
 import { link } from './router.js';
+import { me } from './session.js';
 import { table } from './table.js';
+
+// Where nobody logs in, the node changes no user.
+const mayChange = () => Boolean(me.user) && canChangeCluster();
 
 export function users(actions, query, signal) {
   const alert = h('div');
   const found = h('span.hint', { role: 'status' });
   let all = null;
-  const changes = (user) => (user.is_node ? h('span.hint', null, 'the nodes’ own user') : canChangeCluster() && [
+  const changes = (user) => (user.is_node ? h('span.hint', null, 'the nodes’ own user') : mayChange() && [
     h('button.quiet', { onclick: () => password(user.name, all, again) }, 'Change password'),
     h('button.quiet', { onclick: () => forget(user.name, again) }, 'Delete'),
   ]);
@@ -24,7 +28,7 @@ export function users(actions, query, signal) {
     columns: [
       {
         name: 'User', by: (user) => user.name,
-        cell: (user) => h('a', { href: link(['security'], { q: `User:${user.name}` }), title: 'The ACLs that name this user' }, user.name),
+        cell: (user) => h('a', { href: link(['security'], { principal: `User:${user.name}` }), title: `The ACLs of User:${user.name}` }, user.name),
       },
       { name: 'Mechanisms', class: 'roomy', cell: (user) => Object.keys(user.mechanisms).join(', ') },
       { name: 'Changes', width: '15rem', cell: changes },
@@ -41,12 +45,19 @@ export function users(actions, query, signal) {
     signal, alert, every: 10_000, events: ['timeline'],
     show: (answer) => {
       all = answer.users;
-      draw(actions, canChangeCluster() && h('button.primary', { 'data-new': true, onclick: () => password(null, all, again) }, 'Create a user'));
+      draw(actions, mayChange() && h('button.primary', { 'data-new': true, onclick: () => password(null, all, again) }, 'Create a user'));
       filter();
     },
   });
   return h('section', null, alert, h('div.toolbar', null, text, found), list.element);
 }
+
+function path(name) {
+  if (!/^\.{0,2}$/.test(name)) return ['users', name];
+  throw new ApiError('INVALID_REQUEST', `A browser cannot put the name '${name}' into an address. Use ottla configs for this user.`);
+}
+
+const own = (name) => name === me.user && h('div.notice.warn', null, h('span', null, 'This is your own user. If you logged in with its password, that session ends.'));
 
 /** Asks for the password of `known`, or for a new user. */
 function password(known, all, changed) {
@@ -58,11 +69,12 @@ function password(known, all, changed) {
   ask({
     title: known ? `Change the password of ${known}` : 'Create a user', action: known ? 'Change' : 'Create',
     fields: [
+      own(known),
       !known && field('Name', name, 'ACLs call it User:NAME.'),
       field('Password', secret, known ? 'Clients with the old one fail at their next connection.' : 'It counts for SCRAM-SHA-256 and SCRAM-SHA-512.'),
     ],
     submit: async () => {
-      await put(['users', known ?? name.value.trim()], { password: secret.value });
+      await put(path(known ?? name.value.trim()), { password: secret.value });
       changed();
     },
   });
@@ -71,9 +83,9 @@ function password(known, all, changed) {
 function forget(name, changed) {
   ask({
     title: `Delete ${name}`, action: 'Delete', danger: true, typed: name,
-    fields: [h('p', null, 'Its ACLs and quotas stay, and so do its open connections. To lock the user out at once, delete the ACLs too.')],
+    fields: [own(name), h('p', null, 'Its ACLs and quotas stay, and so do its open connections. To lock the user out at once, delete the ACLs too.')],
     submit: async () => {
-      await remove(['users', name]);
+      await remove(path(name));
       changed();
     },
   });

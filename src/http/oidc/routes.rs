@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{ConnectInfo, State};
+use axum::extract::{ConnectInfo, DefaultBodyLimit, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,9 @@ use ottla_security::bearer::{OidcLogin, is_protected};
 use ottla_types::Random;
 use ottla_types::random::SystemRandom;
 use ottla_types::text::printable;
+
+/// Anybody may send these requests, and they wait for the provider.
+const MAX_BODY_BYTES: usize = 16 << 10;
 
 /// Whether the console has single sign-on.
 #[derive(Serialize, ToSchema)]
@@ -59,7 +62,10 @@ struct OidcCallback {
 }
 
 pub(crate) fn router() -> OpenApiRouter<Arc<Node>> {
-    OpenApiRouter::new().routes(routes!(show_oidc, begin_login)).routes(routes!(finish_login))
+    OpenApiRouter::new()
+        .routes(routes!(show_oidc, begin_login))
+        .routes(routes!(finish_login))
+        .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
 }
 
 /// Tells whether the console has single sign-on. It needs no authentication.
@@ -159,12 +165,11 @@ fn enabled<'a>(
             node.id()
         ))
     })?;
-    if !is_protected(redirect_uri) {
-        return Err(ApiError::invalid(
-            "single sign-on needs the console at an https address, or at localhost",
-        ));
-    }
-    Ok((oidc, Cookies::new(&oidc.cluster_id(), redirect_uri.starts_with("https://"))))
+    let cookies = oidc
+        .cookies_of(redirect_uri.starts_with("https://"))
+        .filter(|_| is_protected(redirect_uri));
+    let message = "single sign-on needs the console at an https address; http is only for localhost, without ottla.http.host.names";
+    Ok((oidc, cookies.ok_or_else(|| ApiError::invalid(message))?))
 }
 
 impl From<Unavailable> for ApiError {

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 
 use super::cookies::Cookies;
 use super::provider::{Provider, Unavailable};
+use ottla_config::http::{HttpConfig, is_loopback};
 use ottla_metadata::MetadataSource;
 use ottla_node::security::Rights;
 use ottla_node::security::http_authenticator::{HttpAuthenticator, SESSION};
@@ -24,6 +25,8 @@ pub(crate) struct SingleSignOn {
     authenticator: Arc<HttpAuthenticator>,
     metadata: Arc<dyn MetadataSource>,
     clock: Arc<dyn Clock>,
+    /// True if browsers know the node only as localhost.
+    is_local: bool,
     /// The sessions that were ended at this node, each with the time at which it would have ended.
     ended: Arc<Mutex<BTreeMap<String, i64>>>,
 }
@@ -38,12 +41,14 @@ pub(super) struct OidcSession {
 impl SingleSignOn {
     pub fn new(
         client: OidcClient,
+        http: &HttpConfig,
         authenticator: Arc<HttpAuthenticator>,
         metadata: Arc<dyn MetadataSource>,
         clock: Arc<dyn Clock>,
     ) -> SingleSignOn {
         let provider = Provider::new(client, Arc::clone(&clock));
-        SingleSignOn { provider, authenticator, metadata, clock, ended: Arc::default() }
+        let is_local = http.tls.is_none() && http.host_names.iter().all(|name| is_loopback(name));
+        SingleSignOn { provider, authenticator, metadata, clock, is_local, ended: Arc::default() }
     }
 
     pub(super) fn cluster_id(&self) -> Arc<str> {
@@ -65,16 +70,22 @@ impl SingleSignOn {
                 ended.insert(session.id, session.ends_at_ms);
             }
         }
-        self.cookies().iter().flat_map(|cookies| cookies.remove(headers)).collect()
+        self.cookies().flat_map(|cookies| cookies.remove(headers)).collect()
     }
 
-    /// Behind a proxy a node cannot tell whether the page has TLS. Those with TLS come first: no other host can set them.
-    fn cookies(&self) -> [Cookies; 2] {
-        [true, false].map(|has_tls| Cookies::new(&self.cluster_id(), has_tls))
+    /// Those of a page with TLS come first: no other host can set them.
+    fn cookies(&self) -> impl Iterator<Item = Cookies> {
+        [true, false].into_iter().filter_map(|has_tls| self.cookies_of(has_tls))
+    }
+
+    /// None for a page without TLS, if there may be pages at other hosts. A neighbouring host could set such cookies,
+    /// and so put a browser into its own session.
+    pub(super) fn cookies_of(&self, has_tls: bool) -> Option<Cookies> {
+        (has_tls || self.is_local).then(|| Cookies::new(&self.cluster_id(), has_tls))
     }
 
     async fn session_of(&self, headers: &HeaderMap) -> Option<OidcSession> {
-        let (secret, token) = self.cookies().iter().find_map(|it| it.session(headers))?;
+        let (secret, token) = self.cookies().find_map(|it| it.session(headers))?;
         let cluster_id = self.cluster_id();
         let login =
             OidcLogin { client: &self.provider.client, cluster_id: &cluster_id, secret: &secret };

@@ -1,7 +1,7 @@
 //! Tests the routes for ACLs, users and quotas. `parity` has their verdicts.
 
 use super::revoking::with_root;
-use super::users::signed_in;
+use super::users::{RESTRICTED, signed_in};
 use super::*;
 
 async fn talk_as_root(served: &Served, dialogue: &[(&str, Value, u16, &str)]) {
@@ -33,6 +33,7 @@ async fn acls_are_created_explained_and_deleted_one_by_one() {
         &[
             (create, with_valid("host", "web-1"), 400, "never applies"),
             (create, with_valid("principal", "user:ada"), 400, "as User:ada"),
+            (create, with_valid("name", "shop.*"), 400, "no topic has *"),
             (create, with_valid("principal", "User:"), 400, "as User:ada"),
             (create, with_valid("operation", "ClusterAction"), 400, "does not exist for"),
             (create, with_valid("pattern_type", "Match"), 400, "one of Literal, Prefixed"),
@@ -97,6 +98,41 @@ async fn quotas_are_changed_for_names_and_defaults() {
             (list, Value::Null, 200, listed),
             (change, json!({"entity": entity, "delete": ["producer_byte_rate"]}), 204, ""),
             (list, Value::Null, 200, r#""quotas":[]"#),
+        ],
+    )
+    .await;
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn node_without_an_authorizer_changes_no_user_and_no_acl() {
+    let served = Served::start().await;
+    let delete = "DELETE /api/v1/acls?principal=a&permission=Deny&operation=All&resource_type=Topic\
+                  &pattern_type=Literal&name=t&host=*";
+    let dialogue = [
+        ("PUT /api/v1/users/admin", json!({"password": "mine"})),
+        ("DELETE /api/v1/users/admin", Value::Null),
+        ("POST /api/v1/acls", json!({"acls": []})),
+        (delete, Value::Null),
+    ];
+    talk(&served, &dialogue.map(|(request, body)| (request, body, 403, "nobody logs in"))).await;
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn single_sign_on_needs_tls_and_takes_only_short_requests() {
+    let oidc = "ottla.http.oidc.client.id=console\nottla.http.oidc.issuer.url=http://127.0.0.1:1\n\
+                ottla.http.host.names=console.example.org\nottla.http.read.only=true\n";
+    let served = Served::start_with(&format!("{RESTRICTED}{oidc}")).await;
+    let (begin, finish) = ("POST /api/v1/session/oidc", "POST /api/v1/session/oidc/callback");
+    let response = |code: &str| json!({"redirect_uri": "https://a", "state": "b", "code": code});
+    talk(
+        &served,
+        &[
+            (begin, json!({"redirect_uri": "http://console.example.org/"}), 400, "https address"),
+            (begin, json!({"redirect_uri": "http://localhost/"}), 400, "https address"),
+            (finish, response("c"), 401, "the state is wrong"),
+            (finish, response(&"c".repeat(17 << 10)), 413, "too long"),
         ],
     )
     .await;

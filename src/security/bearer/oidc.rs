@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use subtle::ConstantTimeEq;
 
-use super::claims::Claims;
+use super::claims::{Claims, malformed};
 use super::grant::{encode, reason_of};
 use super::token::split;
 use super::{BearerError, Keys, Terms, verify};
@@ -202,11 +202,17 @@ impl OidcLogin<'_> {
             other => other.into(),
         })?;
         let claims = Claims::read(split(token)?[1], "payload")?;
-        if claims.text("azp")?.is_some_and(|party| party != id) {
+        // Another client's token may list this one among its audiences.
+        let is_shared = claims.texts("aud")?.len() > 1;
+        if claims.text("azp")?.map_or(is_shared, |party| party != id) {
             return Err(IdTokenError::OtherAudience);
         }
         if claims.text("nonce")? != Some(&self.derived("nonce")) {
             return Err(IdTokenError::OtherNonce);
+        }
+        // A bearer token's name is trimmed. People choose theirs: `admin ` must not become `admin`.
+        if claims.text(principal_claim)? != Some(&valid.principal) {
+            return Err(malformed(principal_claim).into());
         }
         // Many providers let people type any address. Some write the flag as a text.
         let is_unverified =
@@ -295,6 +301,8 @@ mod tests {
             (json!({"iss": "https://idp.test/other"}), Some(OtherIssuer)),
             (json!({"aud": "other"}), Some(OtherAudience)),
             (json!({"aud": ["other", "console"], "azp": "other"}), Some(OtherAudience)),
+            (json!({"aud": ["other", "console"]}), Some(OtherAudience)),
+            (json!({"email": "ada@shop.test\u{a0}"}), Some(Invalid(malformed("email")))),
             (json!({"exp": 960}), Some(Invalid(BearerError::Expired))),
             (json!({"nonce": null}), Some(OtherNonce)),
             (nonce("c", "other"), Some(OtherNonce)),

@@ -129,6 +129,12 @@ impl AclView {
         let acl = Acl { host: written_host(&acl.host), ..acl };
         acl.check().map_err(ApiError::invalid)?;
         check_principal(&acl.principal)?;
+        let is_wildcard = acl.pattern_type == PatternType::Literal && acl.name == Acl::ANY;
+        if acl.resource_type == ResourceType::Topic && acl.name.contains('*') && !is_wildcard {
+            return Err(ApiError::invalid(
+                "no topic has * in its name: use the pattern Prefixed without it, or the literal * for all",
+            ));
+        }
         if is_nowhere(&acl.host) {
             let message = format!(
                 "an ACL for the host '{}' never applies: write an IP address, or * for any",
@@ -195,6 +201,7 @@ pub(crate) async fn create_acls(
     rights: UserRights,
     Body(new): Body<NewAcls>,
 ) -> Result<StatusCode, ApiError> {
+    rights.require_login()?;
     let acls: Vec<Acl> = new.acls.into_iter().map(AclView::read_new).collect::<Result<_, _>>()?;
     if acls.is_empty() {
         return Err(ApiError::invalid("name at least one ACL, with its operation"));
@@ -218,6 +225,7 @@ pub(crate) async fn delete_acl(
     rights: UserRights,
     Params(view): Params<AclView>,
 ) -> Result<StatusCode, ApiError> {
+    rights.require_login()?;
     let acl = view.read()?;
     let filter = AclFilter {
         resource_type: Some(acl.resource_type),

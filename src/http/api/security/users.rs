@@ -54,6 +54,7 @@ fn is_node(node: &Node, name: &str) -> bool {
 
 /// With another password in the cluster than in their files, the nodes could not connect to each other.
 fn check_changeable(node: &Node, rights: &UserRights, name: &str) -> Result<(), ApiError> {
+    rights.require_login()?;
     rights.check(&on_cluster(Operation::Alter))?;
     match is_node(node, name) {
         false => Ok(()),
