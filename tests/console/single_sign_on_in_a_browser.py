@@ -213,8 +213,11 @@ def session_ends_with_its_token(window):
     one.sees("dialog h2", "Log in", "the open page notices")
     assert users(cookies) == {None}
     provider_is(newKey=True)
-    begin(one)
-    one.sees("#leave", f"Log out {ADA}", "the provider still knows the user")
+    # The provider still knows the user.
+    with one.page.expect_response("**/callback") as finished:
+        begin(one)
+    assert finished.value.ok
+    one.sees("#leave", f"Log out {ADA}")
     assert users(cookies_of(one)) == {ADA}, "also the nodes that did not begin the login fetch the new key"
 
 

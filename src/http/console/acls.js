@@ -34,9 +34,8 @@ export function acls(actions, query, signal) {
     empty: () => all && nothing(all),
     columns: [
       column('Principal', 'principal'),
-      column('Permission', 'permission', { width: '5.5rem', cell: permission }),
-      column('Operation', 'operation', { width: '7.5rem' }),
-      column('Type', 'resource_type', { class: 'roomy', width: '6rem' }),
+      column('Operation', 'operation', { cell: (acl) => h('span', { title: acl.operation }, permission(acl), ' ', acl.operation) }),
+      column('Type', 'resource_type', { class: 'roomy', width: '8.5rem' }),
       column('Name', 'name', { cell: (acl) => h('span', { title: acl.name }, acl.pattern_type === 'Prefixed' && [badge('prefix', 'ink'), ' '], acl.name) }),
       column('Host', 'host', { class: 'mono roomy', width: '8rem' }),
     ],
