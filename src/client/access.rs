@@ -25,6 +25,8 @@ use ottla_security::acl::{
 };
 use ottla_security::quota::{Entity, Match, Named};
 use ottla_security::sasl::{Mechanism, scram};
+use ottla_types::Random;
+use ottla_types::random::SystemRandom;
 
 /// The number that selects all.
 const ANY: i8 = 1;
@@ -39,6 +41,11 @@ pub struct NewPassword<'a> {
     pub password: &'a str,
     pub salt: Vec<u8>,
     pub iterations: u32,
+}
+
+/// 32 random bytes: nobody else's password has the same hash.
+pub fn random_salt() -> Vec<u8> {
+    (0..4).flat_map(|_| SystemRandom.bits().to_be_bytes()).collect()
 }
 
 impl Cluster {

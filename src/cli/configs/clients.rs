@@ -8,10 +8,9 @@ use super::change::{Change, Clients};
 use super::entity::{ClientType, EntityType};
 use crate::kafka_name;
 use ottla_client::Cluster;
-use ottla_client::access::{NewPassword, Quota};
+use ottla_client::access::{NewPassword, Quota, random_salt};
 use ottla_security::quota::{Entity, Match, Named};
 use ottla_security::sasl::Mechanism;
-use ottla_types::random::{Random, SystemRandom};
 use ottla_types::text::printable;
 
 /// Applies a change, and prints what Kafka's tool prints.
@@ -30,7 +29,7 @@ pub(super) async fn alter(
                 user,
                 mechanism: new.mechanism,
                 password: &new.password,
-                salt: salt(),
+                salt: random_salt(),
                 iterations: new.iterations,
             });
             let set: Vec<NewPassword<'_>> = set.collect();
@@ -40,11 +39,6 @@ pub(super) async fn alter(
         }
     }
     Ok(writeln!(io::stdout(), "{}", completed(clients))?)
-}
-
-/// 32 random bytes: nobody else's password has the same hash.
-fn salt() -> Vec<u8> {
-    (0..4).flat_map(|_| SystemRandom.bits().to_be_bytes()).collect()
 }
 
 /// Names the first that was typed, as Kafka's tool does.

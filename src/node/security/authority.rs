@@ -16,7 +16,7 @@ use ottla_metadata::topic_name::is_unlisted;
 use ottla_metadata::{Access, Image, MetadataSource};
 use ottla_net::server::RequestContext;
 use ottla_security::acl::{
-    AccessRequest, Acl, AclIndex, Operation, Permission, ResourceType, Ruling,
+    AccessRequest, Acl, AclIndex, Operation, Permission, ResourceType, Ruling, host_of,
 };
 use ottla_types::{Clock, TopicId, TopicName};
 
@@ -81,7 +81,7 @@ impl Authority {
             authority: Arc::clone(self),
             principal,
             address,
-            host: host(address).into(),
+            host: host_of(address).into(),
             image,
             is_authenticated: None,
             is_signed_in: None,
@@ -119,17 +119,6 @@ impl Authority {
             let text = format!("a rule applies to nobody: {acl}. {mistake}");
             tracing::warn!("{text}; replace it (ottla acls --remove, then --add)");
             self.notices.post(&text);
-        }
-    }
-}
-
-/// Returns an address as Java writes it, and rules with it: IPv6 in full.
-fn host(address: IpAddr) -> String {
-    match address.to_canonical() {
-        IpAddr::V4(address) => address.to_string(),
-        IpAddr::V6(address) => {
-            let parts = address.segments().map(|part| format!("{part:x}"));
-            parts.join(":")
         }
     }
 }
@@ -198,7 +187,7 @@ impl Rights {
 
     /// True if the client would have the same rights at `address`.
     pub fn are_same_at(&self, address: IpAddr) -> bool {
-        self.arranged.rules.are_alike([&self.host, &host(address)])
+        self.arranged.rules.are_alike([&self.host, &host_of(address)])
     }
 
     /// True if the client may do it. A refusal is logged.
@@ -337,7 +326,7 @@ mod tests {
             ("::1", "0:0:0:0:0:0:0:1"),
             ("2001:db8::a", "2001:db8:0:0:0:0:0:a"),
         ] {
-            assert_eq!(host(address.parse().unwrap()), written);
+            assert_eq!(host_of(address.parse().unwrap()), written);
         }
     }
 }

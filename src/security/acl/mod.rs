@@ -24,4 +24,4 @@ pub use explain::{AclExplanation, Explainer, Facts, Question};
 pub use filter::{AclFilter, PatternFilter};
 pub use index::{AccessRequest, AclIndex, Ruling};
 pub use kinds::{Operation, PatternType, Permission, ResourceType};
-pub use rule::{Acl, is_nowhere, written_host};
+pub use rule::{Acl, host_of, is_nowhere, written_host};

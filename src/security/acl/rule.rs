@@ -93,20 +93,25 @@ impl Acl {
     }
 
     /// True if the pattern is the one that applies to every resource of its type.
-    pub(super) fn is_for_every_name(&self) -> bool {
+    #[must_use]
+    pub fn is_for_every_name(&self) -> bool {
         self.pattern_type == PatternType::Literal && self.name == Self::ANY
     }
 }
 
-/// Brokers compare the text of addresses, and write IPv6 in full, as Java does. A rule for `::1`
-/// would never apply.
+/// Returns an address as Java writes it, and rules with it: IPv6 in full.
+#[must_use]
+pub fn host_of(address: IpAddr) -> String {
+    match address.to_canonical() {
+        IpAddr::V4(address) => address.to_string(),
+        IpAddr::V6(address) => address.segments().map(|part| format!("{part:x}")).join(":"),
+    }
+}
+
+/// Brokers compare the text of addresses, so a rule for `::1` would never apply.
 #[must_use]
 pub fn written_host(host: &str) -> String {
-    match host.trim().parse().map(|address: IpAddr| address.to_canonical()) {
-        Ok(IpAddr::V6(address)) => address.segments().map(|part| format!("{part:x}")).join(":"),
-        Ok(IpAddr::V4(address)) => address.to_string(),
-        Err(_) => host.trim().to_owned(),
-    }
+    host.trim().parse().map_or_else(|_| host.trim().to_owned(), host_of)
 }
 
 /// True for a name: no client comes from there, since rules compare addresses.

@@ -133,9 +133,7 @@ impl TokenRequest {
             }
         };
         fields.push(("scope", self.scope.as_deref()));
-        let field =
-            |(name, value): (&str, Option<&str>)| Some(format!("{name}={}", encode(value?)));
-        fields.into_iter().filter_map(field).collect::<Vec<_>>().join("&")
+        encode_form(fields.into_iter().filter_map(|(name, value)| Some((name, value?))))
     }
 }
 
@@ -164,6 +162,11 @@ fn missing(name: &str) -> SettingFault {
          (sasl.oauthbearer.assertion.file)"
     );
     SettingFault::new(&key, message)
+}
+
+pub(super) fn encode_form<'a>(fields: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
+    let fields = fields.into_iter().map(|(name, value)| format!("{name}={}", encode(value)));
+    fields.collect::<Vec<_>>().join("&")
 }
 
 pub(super) fn encode(text: &str) -> String {

@@ -13,7 +13,7 @@ use serde_json::Value;
 use subtle::ConstantTimeEq;
 
 use super::claims::{Claims, malformed};
-use super::grant::{encode, reason_of};
+use super::grant::{encode, encode_form, reason_of};
 use super::token::split;
 use super::{BearerError, Keys, Terms, verify};
 use crate::tls::Secret;
@@ -126,7 +126,7 @@ impl OidcLogin<'_> {
     /// Where the browser goes to log in. The provider sends it back to `redirect_uri`.
     #[must_use]
     pub fn authorization_url(&self, provider: &ProviderMetadata, redirect_uri: &str) -> String {
-        let query = form(&[
+        let query = encode_form([
             ("response_type", "code"),
             ("client_id", &self.client.id),
             ("redirect_uri", redirect_uri),
@@ -179,7 +179,7 @@ impl OidcLogin<'_> {
             Some(Secret(secret)) => fields.extend([("client_id", id), ("client_secret", secret)]),
             None => fields.push(("client_id", id)),
         }
-        (authorization, form(&fields))
+        (authorization, encode_form(fields))
     }
 
     /// Checks an ID token as a bearer token, and that it was issued for this login.
@@ -239,11 +239,6 @@ pub fn read_id_token(status: u16, body: &str) -> Result<String, String> {
 
 fn hashed(text: &str) -> String {
     URL_SAFE_NO_PAD.encode(digest(&SHA256, text.as_bytes()))
-}
-
-fn form(fields: &[(&str, &str)]) -> String {
-    let fields = fields.iter().map(|(name, value)| format!("{name}={}", encode(value)));
-    fields.collect::<Vec<_>>().join("&")
 }
 
 #[cfg(test)]

@@ -129,8 +129,10 @@ impl AclView {
         let acl = Acl { host: written_host(&acl.host), ..acl };
         acl.check().map_err(ApiError::invalid)?;
         check_principal(&acl.principal)?;
-        let is_wildcard = acl.pattern_type == PatternType::Literal && acl.name == Acl::ANY;
-        if acl.resource_type == ResourceType::Topic && acl.name.contains('*') && !is_wildcard {
+        if acl.resource_type == ResourceType::Topic
+            && acl.name.contains('*')
+            && !acl.is_for_every_name()
+        {
             return Err(ApiError::invalid(
                 "no topic has * in its name: use the pattern Prefixed without it, or the literal * for all",
             ));

@@ -13,13 +13,12 @@ use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named};
 use crate::node::Node;
 use crate::rights::{UserRights, on_cluster};
-use ottla_client::access::NewPassword;
+use ottla_client::access::{NewPassword, random_salt};
 use ottla_config::security::principal_of;
 use ottla_security::acl::Operation;
 use ottla_security::sasl::Mechanism;
 use ottla_security::sasl::scram::MIN_ITERATIONS;
-use ottla_types::random::SystemRandom;
-use ottla_types::{ErrorCode, Random};
+use ottla_types::ErrorCode;
 
 /// The users whose passwords the cluster stores.
 #[derive(Serialize, ToSchema)]
@@ -111,7 +110,7 @@ pub(crate) async fn set_password(
         user: &name,
         mechanism,
         password: &password,
-        salt: (0..4).flat_map(|_| SystemRandom.bits().to_be_bytes()).collect(),
+        salt: random_salt(),
         iterations: MIN_ITERATIONS,
     });
     let altering = async { Ok(node.client(&rights)?.alter_passwords(&set, &[]).await?) };
