@@ -154,6 +154,11 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
             "ottla log-dirs --describe --topic-list orders --human-readable",
             "ottla log-dirs --verify --topic-list orders",
         ],
+        "audit" => &[
+            "ottla audit --resource orders --operation DeleteTopics",
+            "ottla audit --principal User:ada --since 2027-01-05T09:00:00",
+            "ottla audit --result denied --follow",
+        ],
         "timeline" => &[
             "ottla timeline --topic orders",
             "ottla timeline --follow",

@@ -1,6 +1,6 @@
 //! The command line: `ottla broker`, `ottla dev`, and Kafka's tools by their own names and flags.
 //!
-//! - one module per command: [`broker`], [`dev`], [`topics`], [`configs`], [`acls`], [`delegation_tokens`], [`console_producer`],
+//! - one module per command: [`broker`], [`dev`], [`topics`], [`configs`], [`acls`], [`audit`], [`delegation_tokens`], [`console_producer`],
 //!   [`console_consumer`], [`console_share_consumer`], [`consumer_groups`], [`share_groups`],
 //!   [`streams_groups`], [`producer_perf`], [`consumer_perf`],
 //!   [`metadata_quorum`], [`broker_api_versions`], [`delete_records`], [`get_offsets`], [`groups`],
@@ -17,6 +17,7 @@
 //! per fault.) If the reader of stdout goes away, that is no error.
 
 mod acls;
+mod audit;
 mod broker;
 mod broker_api_versions;
 mod brokers;
@@ -155,6 +156,7 @@ enum Command {
     #[command(alias = "kafka-log-dirs")]
     LogDirs(log_dirs::LogDirsArgs),
     Timeline(timeline::TimelineArgs),
+    Audit(audit::AuditArgs),
     Watch(watch::WatchArgs),
     Health(health::HealthArgs),
     Kubernetes(kubernetes::KubernetesArgs),
@@ -225,6 +227,7 @@ async fn execute(command: Command) -> anyhow::Result<ExitCode> {
         Command::Dlq(args) => dlq::run(args).await,
         Command::DumpLog(args) => dump_log::run(&args),
         Command::LogDirs(args) => log_dirs::run(args).await,
+        Command::Audit(args) => audit::run(args).await,
         Command::Timeline(args) => timeline::run(args).await,
         Command::Watch(args) => watch::run(args).await,
         Command::Health(args) => health::run(args).await,

@@ -14,7 +14,7 @@ use ottla_net::client::{BrokerClient, ClientError, ClientOptions, Connection, in
 use ottla_net::secure::SecureNetwork;
 use ottla_net::transport::{HostPort, Network, TcpNetwork};
 use ottla_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
-use ottla_protocol::own::GROUP_HISTORY;
+use ottla_protocol::own::{AUDIT, GROUP_HISTORY};
 use ottla_protocol::{ApiKey, Request};
 use ottla_types::clock::SystemClock;
 use ottla_types::{Clock, ErrorCode, Monotonic, NodeId, PartitionId, TopicName};
@@ -244,8 +244,9 @@ impl Cluster {
         let read = |connection: Arc<BrokerClient>| async move {
             let mut response = connection.call(&metadata_request(topics, may_create)).await?;
             if topics.is_none() {
-                // Ottla lists its own topic only to those that know its name.
-                let own = metadata_request(Some(&[TopicName::new(GROUP_HISTORY)]), false);
+                // Ottla lists its own topics only to those that know their names.
+                let own =
+                    metadata_request(Some(&[AUDIT, GROUP_HISTORY].map(TopicName::new)), false);
                 let own = connection.call(&own).await?.topics.into_iter();
                 response
                     .topics

@@ -30,6 +30,7 @@
 pub mod access;
 pub mod activity;
 pub mod admin;
+pub mod audit;
 mod batch;
 mod cluster;
 pub mod configs;

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::audit::{self, AuditConfig};
 use super::balance::{self, BalanceConfig};
 use super::bootstrap::{self, BootstrapConfig};
 use super::cleaner::{self, CleanerConfig};
@@ -145,6 +146,7 @@ pub struct BrokerConfig {
     /// The `ottla.http.oidc.*` keys; none without single sign-on.
     pub oidc: Option<OidcClient>,
     pub security: SecurityConfig,
+    pub audit: AuditConfig,
     /// All values that were set, for the defaults of topics and for DescribeConfigs.
     pub values: Values,
     /// A line for each value that is not used as it was set.
@@ -264,6 +266,7 @@ impl BrokerConfig {
             remote,
             scrub: scrub::read(&mut review),
             http: http::read(&mut review, security.access.is_some()),
+            audit: audit::read(&mut review, security.access.is_some()),
             oidc: oidc::read(&mut review, &security),
             security,
             values: Values::default(),

@@ -10,7 +10,7 @@
 //! 3. The typed parts, a file for each family of keys. `roles`, [`listeners`], `quorum`,
 //!    [`log_dirs`], `connections`, `replica`, [`cleaner`], [`groups`], [`shares`], `streams`,
 //!    [`transactions`], `topic_defaults`, [`security`] (with a table of its own), [`http`], `oidc`, [`scrub`], [`balance`],
-//!    [`bootstrap`], `remote`.
+//!    [`bootstrap`], `remote`, `audit`.
 //! 4. The whole. `broker_config`: [`BrokerConfig`]; `misread_directories`: finds data that earlier
 //!    builds kept under a misread name; [`internal_replicas`]: the replicas of new internal topics;
 //!    [`kafka_environment`]: makes it of the variables of Kafka's images.
@@ -40,6 +40,7 @@
 //! The levels of loggers (KIP-412) are not part of the cluster's configuration. The node that is asked changes what it
 //! logs until it stops (`node::logging`).
 
+mod audit;
 pub mod balance;
 pub mod bootstrap;
 mod broker_config;
@@ -74,6 +75,7 @@ mod topic_defaults;
 pub mod transactions;
 pub mod values;
 
+pub use audit::AuditConfig;
 pub use balance::{BalanceConfig, BalanceMode};
 pub use broker_config::BrokerConfig;
 pub use cleaner::CleanerConfig;

@@ -1,5 +1,5 @@
 //! A network on which a controller reaches brokers over the connections that they have opened (`peer::reverse`). Requests
-//! arrive with the broker's own principal, so the broker relays only those that describe it.
+//! arrive with the broker's own principal, so the broker relays only those that describe it, and audit events.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,8 +17,9 @@ use ottla_net::{BoxStream, HostPort, Listener, Network};
 use ottla_protocol::ApiKey;
 use ottla_types::DirectoryId;
 
-/// What the balancer and the growth of internal topics ask. None of it has records.
-const RELAYED: [ApiKey; 5] = [
+/// What the balancer and the growth of internal topics ask, and the audit log. None of it reads records.
+const RELAYED: [ApiKey; 6] = [
+    ApiKey::AppendAuditEvents,
     ApiKey::ApiVersions,
     ApiKey::Metadata,
     ApiKey::DescribeLogDirs,

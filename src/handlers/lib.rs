@@ -14,6 +14,7 @@
 //! - `share_groups`: the members and offsets of share groups; `share_records`: their fetches and
 //!   acknowledgements; `share_state`: their durable state, between brokers
 //! - `streams_groups`: the members and topologies of streams groups, and their internal topics
+//! - `audit`: records the changes that all these make
 //! - `mirrors`: mirrors of other clusters
 //! - `remote_logs`: what leaders keep in remote storage
 //! - `remote_metadata`: the lists of objects in remote storage, between brokers
@@ -33,6 +34,7 @@
 
 mod access;
 mod acl_wait;
+mod audit;
 pub mod cluster;
 pub mod configuration;
 pub mod dispatch;
@@ -91,6 +93,7 @@ impl Parts {
         // Shared, so that Metadata and FindCoordinator ask the controller for a topic only once.
         let auto_create = self.auto_create();
         let mut rows = self.admin_rows(EndpointType::Broker);
+        rows.extend(audit::rows(self, work, auto_create.clone()));
         rows.extend(cluster::rows(self, work));
         rows.extend(groups::rows(self, work, auto_create.clone()));
         rows.extend(logs::rows(self, work));
@@ -119,8 +122,10 @@ impl Parts {
 
     /// Adds ApiVersions, which lists the rows in the order of their API keys.
     fn service(&self, rows: Vec<DispatchRow>) -> KafkaService {
+        // Inside the wait, so that an event is judged by the ACLs that its handler has.
+        let rows = rows.into_iter().map(|row| audit::with_audit(row, self));
         let mut rows: Vec<_> =
-            rows.into_iter().map(|row| acl_wait::with_current_acls(row, &self.link)).collect();
+            rows.map(|row| acl_wait::with_current_acls(row, &self.link)).collect();
         let kafkas = rows.iter().filter(|row| !row.api.is_ottlas_own());
         let mut served: Vec<_> = kafkas.map(|row| (row.api, row.advertised.clone())).collect();
         served.push((ApiKey::ApiVersions, ApiVersionsRequest::VERSIONS));

@@ -19,12 +19,15 @@ use ottla_controller::Controller;
 use ottla_controller::peer::MAGIC;
 use ottla_net::BoxStream;
 use ottla_net::requester::Requester;
-use ottla_net::server::{Handled, RequestContext, Service, ServiceResponse};
+use ottla_net::server::{Handled, LoginFailure, RequestContext, Service, ServiceResponse};
+use ottla_node::audit::{AuditLog, Origin, actor_of};
 use ottla_node::gate::Gate;
 use ottla_node::security::{Authority, Limits};
 use ottla_protocol::ApiKey;
 use ottla_protocol::header::{RequestHeader, encode_unsupported_api_versions};
 use ottla_security::acl::Operation;
+use ottla_security::audit::{Actor, AuditEvent};
+use ottla_types::ErrorCode;
 
 /// The APIs of one kind of listener.
 pub struct KafkaService {
@@ -54,6 +57,10 @@ impl KafkaService {
 
     fn entry(&self, api_key: i16) -> Option<&DispatchRow> {
         self.entries.get(&api_key)
+    }
+
+    fn audit(&self) -> Option<&Arc<AuditLog>> {
+        self.authority.as_ref()?.audit()
     }
 
     fn refuse(&self, header: &RequestHeader) -> Handled {
@@ -107,9 +114,12 @@ impl KafkaService {
         api: ApiKey,
         request_bytes: usize,
     ) -> Result<(Arc<RequestContext>, Bounds), ServiceResponse> {
-        let rights_of =
-            |context: &RequestContext| self.authority.as_ref().map(|it| it.rights(context));
-        let mut rights = rights_of(&context);
+        let rights_of = |context: &RequestContext, via: String| {
+            let client = || context.client_id.clone().unwrap_or_default();
+            let origin = || Origin { operation: api.name().into(), client: client(), via };
+            Some(self.authority.as_ref()?.rights(context).for_request(origin))
+        };
+        let mut rights = rights_of(&context, String::new());
         match (context.requester.get(), &rights) {
             // Without an authorizer anybody may remove a quota anyway.
             (Some(Requester::Cluster), own)
@@ -121,15 +131,24 @@ impl KafkaService {
                 if !own.is_node(&context) {
                     let client = &context.principal;
                     let reason = format!("{client:?} is no node, and may not act for another user");
+                    if let Some(audit) = self.audit() {
+                        let (resource_type, resource) = ("User".to_owned(), principal.to_string());
+                        let action = "act for".to_owned();
+                        let event =
+                            AuditEvent { action, resource_type, resource, ..own.audit_event() };
+                        audit.record(event.ended_with(ErrorCode::ClusterAuthorizationFailed));
+                    }
                     return Err(ServiceResponse::Close(reason));
                 }
+                let via =
+                    format!("{} from {}", context.principal, context.peer.ip().to_canonical());
                 context = Arc::new(RequestContext {
                     principal: Arc::clone(principal),
                     peer: SocketAddr::new(*address, context.peer.port()),
                     is_delegated: true,
                     ..RequestContext::clone(&context)
                 });
-                rights = rights_of(&context);
+                rights = rights_of(&context, via);
             }
             _ => {}
         }
@@ -172,6 +191,15 @@ impl Service for NodeService {
         .boxed()
     }
 
+    fn login_failed(&self, context: &RequestContext, failure: &LoginFailure) {
+        if let Some(audit) = self.kafka.audit() {
+            let LoginFailure { user, mechanism, client_id, reason } = failure;
+            let actor =
+                Actor { client: client_id.clone().unwrap_or_default(), ..actor_of(context) };
+            audit.record(AuditEvent::failed_login(user.as_deref(), actor, mechanism, reason));
+        }
+    }
+
     fn peer_magic(&self) -> Option<&'static [u8]> {
         self.peers.as_ref().map(|_| &MAGIC[..])
     }
@@ -182,8 +210,12 @@ impl Service for NodeService {
         peer: SocketAddr,
         principal: &str,
     ) -> BoxFuture<'static, ()> {
+        let origin = || Origin { operation: "Quorum".into(), ..Origin::default() };
         if let Some(authority) = &self.kafka.authority
-            && !authority.rights_of(principal.into(), peer.ip()).cluster(Operation::ClusterAction)
+            && !authority
+                .rights_of(principal.into(), peer.ip())
+                .for_request(origin)
+                .cluster(Operation::ClusterAction)
         {
             // The line about the missing right says who it was.
             return std::future::ready(()).boxed();

@@ -32,6 +32,7 @@ macro_rules! assets {
 assets![
     "acls.js",
     "api.js",
+    "audit.js",
     "base.css",
     "brokers.js",
     "chart.js",

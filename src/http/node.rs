@@ -30,7 +30,6 @@ use ottla_client::properties::{Properties, SettingError};
 use ottla_client::{ClientFailure, Cluster};
 use ottla_config::LiveConfig;
 use ottla_controller::{Controller, await_image};
-use ottla_metadata::features::knows_forwarded_users;
 use ottla_metadata::{Image, MetadataSource};
 use ottla_net::HostPort;
 use ottla_node::own_client::{API_TIMEOUT, OwnClient, REQUEST_TIMEOUT};
@@ -221,7 +220,7 @@ impl Node {
 
     /// False while some broker runs 0.3.0, or has no authorizer.
     pub(super) fn do_all_brokers_authorize(&self) -> bool {
-        self.image().brokers.values().all(|it| knows_forwarded_users(&it.features))
+        self.image().broker_without_authorizer().is_none()
     }
 
     /// Runs `requests`, which use the user's client. If they are denied, the error names the missing one

@@ -14,6 +14,7 @@ use crate::health::is_about_health;
 use crate::node::Node;
 use crate::rights::{NOT_ALLOWED, UserRights};
 use crate::{assets, programs, session};
+use ottla_node::audit::Origin;
 
 /// Browsers ask their user for a name and a password when they see this.
 const CHALLENGE: HeaderValue = HeaderValue::from_static("Basic realm=\"Ottla\", charset=\"UTF-8\"");
@@ -69,6 +70,11 @@ pub(super) async fn authenticate(
             return response;
         }
     };
+    let rights = rights.for_request(|| {
+        let agent = request.headers().get(header::USER_AGENT).map(HeaderValue::as_bytes);
+        let client = String::from_utf8_lossy(agent.unwrap_or_default()).into_owned();
+        Origin { operation: format!("{method} {path}").into(), client, via: String::new() }
+    });
     request.extensions_mut().insert(UserRights::of(rights));
     next.run(request).await
 }

@@ -244,6 +244,12 @@ impl Image {
         self.brokers.get(&node)
     }
 
+    /// A broker that has no authorizer, or is of a release that knows neither forwarded users nor the audit log.
+    pub fn broker_without_authorizer(&self) -> Option<NodeId> {
+        let knows = |it: &BrokerRegistration| crate::features::knows_forwarded_users(&it.features);
+        self.brokers.values().find(|it| !knows(it)).map(|it| it.node_id)
+    }
+
     /// The brokers whose replica of `partition` lies in an offline data directory. A replica that
     /// was never assigned a directory does not count.
     pub fn offline_replicas<'a>(

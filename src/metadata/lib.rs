@@ -16,7 +16,8 @@
 //! - [`placement`]: chooses the brokers for new replicas; [`spread`]: gives partitions
 //!   others; [`balance`]: spreads them anew; `balancing`: what the cluster remembers of doing so by itself
 //! - [`layout`]: where all replicas lie; [`plan`]: moves them for an operator, and says what that costs
-//! - [`topic_name`]: the rules for a topic's name; [`remote_topic`]: which `__remote_log_metadata` is the brokers'
+//! - [`topic_name`]: the rules for a topic's name; [`remote_topic`]: which `__remote_log_metadata` is the brokers';
+//!   [`audit_topic`]: the settings of the audit log
 //! - [`group_config`], [`client_metrics_config`]: the settings of groups, and of subscriptions to
 //!   client metrics; [`share_settings`], [`streams_settings`]: those in effect for a share group and
 //!   for a streams group
@@ -24,6 +25,7 @@
 //! Decisions are made in `controller::machine`, not here.
 
 mod access;
+pub mod audit_topic;
 pub mod balance;
 mod balancing;
 mod broker;

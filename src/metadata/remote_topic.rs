@@ -40,8 +40,9 @@ impl Image {
     /// True if a client may not produce to the topic. Only names for which [`topic_name::is_reserved`] holds
     /// are ever refused.
     pub fn refuses_produce(&self, name: &str, is_admin: bool) -> bool {
-        // Not even an admin may write there: a record could make brokers delete objects.
+        // Not even an admin may write there: a record could make brokers delete objects, or pass for an audit event.
         self.topic(name).is_some_and(|topic| topic.is_remote_metadata())
+            || name == topic_name::AUDIT
             || (topic_name::is_internal(name) && !is_admin)
     }
 }

@@ -49,17 +49,17 @@ pub const SHARE_GROUP_STATE: &str = "__share_group_state";
 /// only `Topic::is_internal` can tell.
 pub const REMOTE_LOG_METADATA: &str = "__remote_log_metadata";
 
-pub use ottla_protocol::own::{GROUP_HISTORY, SCHEMAS};
+pub use ottla_protocol::own::{AUDIT, GROUP_HISTORY, SCHEMAS};
 
 /// True for a topic that the list of all topics leaves out, because Kafka has no such topic and its
 /// tools count them. Requests by name find it.
 pub fn is_unlisted(name: &str) -> bool {
-    name == GROUP_HISTORY
+    matches!(name, AUDIT | GROUP_HISTORY)
 }
 
 /// True if only the brokers use the topic. Clients see it marked as internal.
 pub fn is_internal(name: &str) -> bool {
-    matches!(name, CONSUMER_OFFSETS | GROUP_HISTORY | TRANSACTION_STATE | SHARE_GROUP_STATE)
+    matches!(name, AUDIT | CONSUMER_OFFSETS | GROUP_HISTORY | TRANSACTION_STATE | SHARE_GROUP_STATE)
 }
 
 /// True for the names that brokers need for their own topics. No other cluster's records may come into those.

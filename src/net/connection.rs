@@ -263,6 +263,9 @@ impl Connection {
             if let Some(session) = &mut self.session {
                 if Session::concerns(header.api_key) {
                     let reply = session.respond(&header, reader.remaining_bytes().clone());
+                    if let Some(failure) = session.take_failure() {
+                        self.service.login_failed(&self.context, &failure);
+                    }
                     self.respond_to_sign_in(reply)?;
                     continue;
                 }

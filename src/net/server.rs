@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 
 pub use crate::admission::{Class, ConnectionRefusal, ServerLimits};
 pub use crate::service::{
-    Begins, ClientSoftware, Handled, RequestContext, Service, ServiceResponse,
+    Begins, ClientSoftware, Handled, LoginFailure, RequestContext, Service, ServiceResponse,
 };
 
 use crate::admission::{Admission, ConnectionSlot, Eviction};

@@ -80,6 +80,17 @@ pub struct ClientSoftware {
     pub version: String,
 }
 
+/// A client's attempt to authenticate that has failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LoginFailure {
+    /// The name that it gave.
+    pub user: Option<String>,
+    /// `TLS`, or the mechanism of SASL.
+    pub mechanism: &'static str,
+    pub client_id: Option<String>,
+    pub reason: String,
+}
+
 /// Answers the requests of a listener.
 pub trait Service: Send + Sync + 'static {
     /// Runs the first phase of a request. The future is awaited before the connection's next
@@ -91,6 +102,9 @@ pub trait Service: Send + Sync + 'static {
         header: RequestHeader,
         body: Bytes,
     ) -> BoxFuture<'static, Handled>;
+
+    /// Hears of a failed login before its client does.
+    fn login_failed(&self, _context: &RequestContext, _failure: &LoginFailure) {}
 
     /// The first bytes of connections from peers of the quorum, if this listener serves them.
     fn peer_magic(&self) -> Option<&'static [u8]> {

@@ -1,7 +1,7 @@
 //! Creates topics on first use: ordinary ones if `auto.create.topics.enable` allows it,
 //! `__consumer_offsets` with the first group, `__transaction_state` with the first transaction,
 //! `__share_group_state` with the first share group, `_schemas` with the first schema,
-//! `__remote_log_metadata` with the first tiered topic.
+//! `__remote_log_metadata` with the first tiered topic, `__ottla_audit` with the first audit event.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,10 +12,11 @@ use parking_lot::Mutex;
 use crate::controller_link::ControllerLink;
 use crate::reported_deletions::ReportedDeletions;
 use ottla_config::internal_replicas::{Brokers, InternalReplicas};
-use ottla_config::{BrokerConfig, GroupsConfig, SharesConfig, TransactionsConfig};
-use ottla_controller::machine::{Command, NewTopic, Reply};
+use ottla_config::{AuditConfig, BrokerConfig, GroupsConfig, SharesConfig, TransactionsConfig};
+use ottla_controller::machine::{NewTopic, Reply};
 use ottla_metadata::{Image, remote_topic, topic_name};
 use ottla_net::server::RequestContext;
+use ottla_protocol::ApiKey;
 use ottla_types::{ErrorCode, Monotonic, TopicName};
 
 /// The longest time that a client's request waits for a topic that it has created.
@@ -32,6 +33,7 @@ const STARTING: Duration = Duration::from_secs(10);
 pub struct AutoCreate {
     link: Arc<ControllerLink>,
     enabled: bool,
+    audit: AuditConfig,
     groups: Arc<GroupsConfig>,
     shares: Arc<SharesConfig>,
     transactions: Arc<TransactionsConfig>,
@@ -56,6 +58,7 @@ impl AutoCreate {
             started_at: link.now(),
             link,
             enabled: config.auto_create_topics,
+            audit: config.audit.clone(),
             groups: Arc::new(config.groups.clone()),
             shares: Arc::new(config.shares.clone()),
             transactions: Arc::new(config.transactions.clone()),
@@ -129,8 +132,9 @@ impl AutoCreate {
         wait: Duration,
     ) {
         let new = topics.iter().map(|topic| self.new_topic(topic));
-        let command = Command::CreateTopics { topics: new.collect(), validate_only: false };
-        match self.link.submit(command, context, wait).await {
+        // Other APIs create only the brokers' own topics, which get no audit event.
+        match self.link.create_on_first_use(new.collect(), (ApiKey::Metadata, context), wait).await
+        {
             Ok(Reply::CreatedTopics(results)) => {
                 for created in results {
                     match created.result {
@@ -171,6 +175,7 @@ impl AutoCreate {
     /// Kafka's settings: only the newest record of a key matters. The history of groups is alike;
     /// other topics get the broker's defaults.
     fn new_topic(&self, topic: &TopicName) -> NewTopic {
+        let audit = self.audit.topic_configs(&BTreeMap::new());
         let (groups, transactions) = (&self.groups, &self.transactions);
         let mut configs = vec![("cleanup.policy", "compact".to_owned())];
         let factor = self.internal.factor(topic, self.brokers());
@@ -214,6 +219,11 @@ impl AutoCreate {
                 let partitions =
                     if is_history { HISTORY_PARTITIONS } else { groups.topic_partitions };
                 (partitions, replicas)
+            }
+            topic_name::AUDIT => {
+                // Stored too, for a rollback to Kafka or to an older release.
+                configs = audit.iter().map(|(key, value)| (key.as_str(), value.clone())).collect();
+                (1, replicas)
             }
             topic_name::SCHEMAS => (1, replicas),
             _ => {

@@ -3,12 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::audit::{AuditLog, Creations};
 use ottla_client::NEEDS_CONTROLLER;
 use ottla_controller::contact::LostContact;
-use ottla_controller::machine::{Command, ControllerRefusal, Reply};
+use ottla_controller::machine::{Command, ControllerRefusal, NewTopic, Reply};
 use ottla_controller::{Controller, QuorumChange, Submitter, await_image};
 use ottla_metadata::{Image, MetadataSource};
 use ottla_net::server::RequestContext;
+use ottla_protocol::ApiKey;
 use ottla_types::{BrokerEpoch, Clock, ErrorCode, Monotonic, NodeId};
 
 /// Commands wait for controllers that restart, but not in a longer outage: a connection's later responses wait behind them.
@@ -26,13 +28,24 @@ pub struct ControllerLink {
     controller: Arc<Controller>,
     metadata: Arc<dyn MetadataSource>,
     clock: Arc<dyn Clock>,
+    audit: Option<Arc<AuditLog>>,
 }
 
 impl ControllerLink {
     /// For the broker `node_id`.
     pub fn new(node_id: NodeId, controller: Arc<Controller>, clock: Arc<dyn Clock>) -> Self {
         let metadata = controller.metadata();
-        Self { node_id, controller, metadata, clock }
+        Self { node_id, controller, metadata, clock, audit: None }
+    }
+
+    /// Records there the topics that clients create without CreateTopics.
+    #[must_use]
+    pub fn with_audit(self, audit: Option<Arc<AuditLog>>) -> Self {
+        Self { audit, ..self }
+    }
+
+    pub fn audit(&self) -> Option<&Arc<AuditLog>> {
+        self.audit.as_ref()
     }
 
     pub fn node_id(&self) -> NodeId {
@@ -80,6 +93,26 @@ impl ControllerLink {
             let message = format!("{NEEDS_CONTROLLER}, and {}", self.lost_quorum().ok_or(code)?);
             Ok(Reply::Refused(ControllerRefusal::new(code, message)))
         })
+    }
+
+    /// Does the same for topics that a request of `api` needs, and records them in the audit log.
+    ///
+    /// # Errors
+    /// As [`Self::submit`].
+    pub async fn create_on_first_use(
+        &self,
+        topics: Vec<NewTopic>,
+        (api, context): (ApiKey, &RequestContext),
+        wait: Duration,
+    ) -> Result<Reply, ErrorCode> {
+        let creations =
+            self.audit.as_deref().map(|log| Creations::begin(log, &topics, api, context));
+        let command = Command::CreateTopics { topics, validate_only: false };
+        let reply = self.submit(command, context, wait).await;
+        if let Some(creations) = creations {
+            creations.finish(&reply).await;
+        }
+        reply
     }
 
     /// Does the same for a command of the broker's own.

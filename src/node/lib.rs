@@ -7,6 +7,7 @@
 //! - [`controller_link`]: the link to the active controller; [`connections`]: to other brokers; [`coordinator_route`]: to
 //!   the coordinator of a key; [`own_client`]: a whole client
 //! - [`security`]: who may connect, and do what
+//! - [`audit`]: records who did what
 //! - [`background`]: tasks that run without a request
 //! - [`logging`]: the node's own log; [`activity`]: its traffic of the last half hour
 //! - [`history`]: writes and reads the rebalances of groups
@@ -28,6 +29,7 @@
 //!    gone, nobody asks for the next slice. So a search needs neither an id nor a way to cancel it.
 
 pub mod activity;
+pub mod audit;
 pub mod auto_create;
 pub mod background;
 pub mod bootstrap_file;

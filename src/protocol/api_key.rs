@@ -139,6 +139,7 @@ api_keys! {
     10013 DescribeRemoteLogs;
     10014 VerifyRemoteLog;
     10015 ConfirmLeadership;
+    10016 AppendAuditEvents;
 }
 
 impl ApiKey {

@@ -8,6 +8,7 @@
 //!   [`certificate`] and [`mapping_rules`], the user that a certificate names; `der`, the encoding of both
 //! - [`acl`]: ACLs and what they allow
 //! - [`quota`]: how much clients may use
+//! - [`audit`]: the events of the audit log
 //!
 //! # Authentication, authorization and quotas
 //!
@@ -28,6 +29,7 @@
 //!    the code does not notice.
 
 pub mod acl;
+pub mod audit;
 pub mod bearer;
 pub mod certificate;
 mod der;

@@ -57,7 +57,7 @@ def secured_node(here: Machines) -> None:
 def acls(here: Machines) -> None:
     here.run(produce("ada"), REFUSED, code=1)
     here.run(PAGE.line("ottla acls --add --allow-principal User:ada --producer"))
-    here.run(PAGE.line("ottla acls --add --allow-principal User:bob"))
+    here.run(PAGE.line("ottla acls --add --allow-principal User:bob --consumer"))
     here.run(PAGE.line("ottla acls --explain"), "may not Write", code=1)
     here.run(PAGE.line("ottla acls --add --deny-principal"))
     here.run_until(produce("ada"))
@@ -67,6 +67,15 @@ def acls(here: Machines) -> None:
     here.run_until(PAGE.line("ottla timeline"), "User:bob")
     here.run(PAGE.line("ottla configs --alter --user ada"))
     here.run_until("ottla configs --describe --user ada", "producer_byte_rate=1048576")
+
+
+def audit_log(here: Machines) -> None:
+    here.run_until(PAGE.line("ottla audit --resource"), 'create Topic "orders" by CreateTopics')
+    as_bob = "ottla audit --result denied --command-config bob.properties"
+    here.run(as_bob, "takes the right Read on the topic __ottla_audit", code=1)
+    here.run(PAGE.line("ottla acls --add --allow-principal User:bob --operation Read --topic __ottla_audit"))
+    here.run_until(as_bob, "User:ada from 127.0.0.1")
+    here.run("ottla topics --delete --topic __ottla_audit", "cannot be deleted", code=1)
 
 
 def console_for_a_team(here: Machines) -> None:
@@ -180,7 +189,7 @@ def rotating_the_inter_broker_password(here: Machines) -> None:
 
 
 follow(
-    [secured_node, acls, console_for_a_team, delegation_tokens, scraping, plain, jaas_file, client_certificates],
+    [secured_node, acls, audit_log, console_for_a_team, delegation_tokens, scraping, plain, jaas_file, client_certificates],
     [securing_a_running_cluster, rotating_the_inter_broker_password],
 )
 PAGE.assert_all_followed(

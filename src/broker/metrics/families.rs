@@ -93,6 +93,8 @@ families! {
     REQUESTS_WAITING Gauge "ottla_requests_waiting" ["api"] "Requests that are handled and wait for their answers, such as fetches for records (Kafka's purgatory).";
     THROTTLED_REQUESTS Counter "ottla_throttled_requests_total" ["quota"] "Requests after which a client had to pause, as it was over that quota.";
     THROTTLED_CLIENTS Gauge "ottla_throttled_clients" ["quota"] "Clients that had to pause within the last 5 minutes, 100 at most in all. The log names them.";
+    AUDIT_QUEUED Gauge "ottla_audit_queued_events" [] "Audit events that wait on this node for their topic.";
+    AUDIT_DROPPED Counter "ottla_audit_dropped_events_total" [] "Audit events that did not fit into this node's queue. A gap event counts them.";
 
     GROUPS Gauge "ottla_groups" ["state"] "Groups coordinated here, by state.";
     REBALANCES Counter "ottla_group_rebalances_total" ["cause"] "Rebalances of groups coordinated here, by cause.";

@@ -3,11 +3,12 @@
 use std::fmt;
 
 use super::families::{
-    REQUEST_ERRORS, REQUEST_SECONDS, REQUESTS, REQUESTS_WAITING, THROTTLED_CLIENTS,
-    THROTTLED_REQUESTS,
+    AUDIT_DROPPED, AUDIT_QUEUED, REQUEST_ERRORS, REQUEST_SECONDS, REQUESTS, REQUESTS_WAITING,
+    THROTTLED_CLIENTS, THROTTLED_REQUESTS,
 };
 use super::page::{Page, Value};
 use ottla_meters::{Phase, Requests};
+use ottla_node::audit::AuditLog;
 use ottla_node::security::Limits;
 
 pub(super) fn write_metrics(page: &mut Page<'_>, requests: &Requests) -> fmt::Result {
@@ -34,6 +35,12 @@ pub(super) fn write_metrics(page: &mut Page<'_>, requests: &Requests) -> fmt::Re
         waiting.gauge(&[name(api)], api.waiting)?;
     }
     Ok(())
+}
+
+pub(super) fn write_audit(page: &mut Page<'_>, audit: Option<&AuditLog>) -> fmt::Result {
+    let (queued, dropped) = audit.map(AuditLog::queued_and_dropped).unwrap_or_default();
+    page.family(&AUDIT_QUEUED)?.gauge(&[], queued)?;
+    page.family(&AUDIT_DROPPED)?.counter(&[], dropped)
 }
 
 pub(super) fn write_throttling(page: &mut Page<'_>, limits: Option<&Limits>) -> fmt::Result {

@@ -17,6 +17,7 @@ use ottla_coordinator::group_coordinator::GroupCoordinator;
 use ottla_coordinator::transaction_coordinator::TransactionCoordinator;
 use ottla_mirror::MirrorFetcher;
 use ottla_net::server::Server as NetServer;
+use ottla_node::audit::AuditLog;
 use ottla_node::directories::Directories;
 use ottla_node::security::{Entrances, Limits};
 use ottla_replication::Replicas;
@@ -33,6 +34,7 @@ pub(crate) struct Sources {
     pub clock: Arc<dyn Clock>,
     pub entrances: Arc<Entrances>,
     pub limits: Option<Arc<Limits>>,
+    pub audit: Option<Arc<AuditLog>>,
 }
 
 /// The parts that only a broker has.
@@ -78,6 +80,7 @@ impl Sources {
         logs::write_metrics(page, &self.directories, registration.map(|broker| &**broker))?;
         requests::write_metrics(page, self.net.requests())?;
         requests::write_throttling(page, self.limits.as_deref())?;
+        requests::write_audit(page, self.audit.as_deref())?;
         groups::write_metrics(page, broker.map(|it| (&*it.groups, &*it.rebalances)))?;
         shares::write_metrics(page, broker.map(|it| (&it.shares, &*it.groups)), &image)?;
         transactions::write_metrics(page, broker.map(|it| &*it.transactions), self.clock.wall())?;

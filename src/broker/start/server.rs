@@ -32,6 +32,7 @@ use ottla_net::requester::{Caller, Requester};
 use ottla_net::server::Server as NetServer;
 use ottla_net::transport::CallerNetwork;
 use ottla_net::{HostPort, Network};
+use ottla_node::audit::{AuditLog, AuditParts};
 use ottla_node::background::balancer::Balancer;
 use ottla_node::background::internal_topics::InternalTopics;
 use ottla_node::bootstrap_file::BootstrapFile;
@@ -69,6 +70,7 @@ pub struct Server {
     schemas: Arc<Schemas>,
     entrances: Arc<Entrances>,
     notices: Arc<Notices>,
+    audit: Option<Arc<AuditLog>>,
     http_authenticator: Option<Arc<HttpAuthenticator>>,
     /// None until the listeners are served.
     limits: Option<Arc<Limits>>,
@@ -126,6 +128,7 @@ impl Server {
                 .await?;
         clock.compare_through(&controller);
         dialers.learn(&controller);
+        let audit = open_audit_log(&config, &directories, &controller, &seams).await?;
         let parts = EntranceParts {
             metadata: controller.metadata(),
             clock: Arc::clone(&seams.clock),
@@ -161,6 +164,7 @@ impl Server {
             _kafka_locks: prepared.locks,
             entrances: Arc::clone(&entrances),
             notices: Arc::clone(&notices),
+            audit,
             http_authenticator: None,
             limits: None,
             network: Arc::clone(&seams.network),
@@ -177,6 +181,7 @@ impl Server {
         let (controller, clock) = (Arc::clone(&server.controller), Arc::clone(&server.clock));
         server.tasks.spawn(notices.deliver(controller, clock));
         server.balance(&seams);
+        server.send_audit_events();
         server.serve(bound, &seams, &plain_network, bucket.as_ref())?;
         server.watch_failures();
         server.bootstrap(file, seams);
@@ -205,28 +210,17 @@ impl Server {
         if !self.config.is_controller {
             return;
         }
-        let client = |name| {
-            let client = OwnClient::new(
-                name,
-                (self.config.node_id, self.address_between_brokers().cloned()),
-                self.config.listeners.inter_broker.clone(),
-                self.controller.metadata(),
-                Arc::clone(&seams.network),
-                Arc::clone(&seams.clock),
-            );
-            if self.config.is_broker { client } else { client.relayed(&self.controller) }
-        };
         let replicas = InternalReplicas::of(&self.config);
         let internal_topics = (!replicas.are_all_set()).then(|| InternalTopics {
             set: replicas.set,
             controller: Arc::clone(&self.controller),
-            client: client("ottla-internal-topics"),
+            client: self.own_client("ottla-internal-topics"),
             clock: Arc::clone(&seams.clock),
         });
         let balancer = Balancer {
             live: self.live.clone(),
             controller: Arc::clone(&self.controller),
-            client: client("ottla-balancer"),
+            client: self.own_client("ottla-balancer"),
             offload: Arc::clone(&seams.offload),
             clock: Arc::clone(&seams.clock),
         };
@@ -234,6 +228,26 @@ impl Server {
         if let Some(internal_topics) = internal_topics {
             self.tasks.spawn(internal_topics.run());
         }
+    }
+
+    fn send_audit_events(&mut self) {
+        if let Some(audit) = self.audit.clone() {
+            self.tasks.spawn(Arc::clone(&audit).keep());
+            self.tasks.spawn(audit.send(self.own_client("ottla-audit")));
+        }
+    }
+
+    /// Returns a client that works on a controller without a route to the brokers, too.
+    fn own_client(&self, name: &'static str) -> OwnClient {
+        let client = OwnClient::new(
+            name,
+            (self.config.node_id, self.address_between_brokers().cloned()),
+            self.config.listeners.inter_broker.clone(),
+            self.controller.metadata(),
+            Arc::clone(&self.network),
+            Arc::clone(&self.clock),
+        );
+        if self.config.is_broker { client } else { client.relayed(&self.controller) }
     }
 
     /// Starts the broker, if this node is one, and serves the listeners.
@@ -256,6 +270,7 @@ impl Server {
             schemas: &self.schemas,
             entrances: &self.entrances,
             notices: &self.notices,
+            audit: self.audit.as_ref(),
             bucket,
             failure: &self.failure,
             tasks: &mut self.tasks,
@@ -417,6 +432,7 @@ impl Server {
             clock: Arc::clone(&self.clock),
             entrances: Arc::clone(&self.entrances),
             limits: self.limits.clone(),
+            audit: self.audit.clone(),
         };
         MetricsProbe::new(sources, Arc::clone(&self.offload))
     }
@@ -425,6 +441,9 @@ impl Server {
     /// that has failed does not wait for its leaders to move.
     pub async fn stop(mut self) {
         let has_failed = self.failure.borrow().is_some();
+        if let Some(audit) = self.audit.as_ref().filter(|_| !has_failed) {
+            audit.drain().await;
+        }
         if let Some(broker) = &self.broker
             && self.config.controlled_shutdown
             && !has_failed
@@ -443,6 +462,9 @@ impl Server {
             broker.remote.coordinator.stop().await;
         }
         self.net.shutdown(DRAIN).await;
+        if let Some(audit) = &self.audit {
+            audit.close().await;
+        }
         if let Some(broker) = &self.broker {
             broker.replicas.stop().await;
         }
@@ -456,6 +478,23 @@ impl Server {
         }
         tracing::info!("stopped");
     }
+}
+
+async fn open_audit_log(
+    config: &BrokerConfig,
+    directories: &Directories,
+    controller: &Controller,
+    seams: &Seams,
+) -> Result<Option<Arc<AuditLog>>, StartError> {
+    let parts = AuditParts {
+        node_id: config.node_id,
+        directory: directories.metadata.path().to_owned(),
+        metadata: controller.metadata(),
+    };
+    let (is_enabled, own_seams) = (config.audit.is_enabled, seams.clone());
+    let opened = offload(&*seams.offload, move || AuditLog::open(is_enabled, parts, &own_seams));
+    let opened = opened.await.map_err(|error| StartError::Blocking(error.to_string()))?;
+    opened.map_err(StartError::Directories)
 }
 
 /// Returns the address at which other brokers reach this node, if it is a broker.

@@ -20,6 +20,7 @@ use ottla_handlers::{BrokerWork, Parts};
 use ottla_mirror::MirrorDriver;
 use ottla_net::server::{Class, Server as NetServer};
 use ottla_net::{HostPort, Network};
+use ottla_node::audit::AuditLog;
 use ottla_node::background::cordons::Cordons;
 use ottla_node::background::lost_brokers::LostBrokers;
 use ottla_node::background::unreachable;
@@ -52,6 +53,7 @@ pub(super) struct Serving<'a> {
     pub schemas: &'a Arc<Schemas>,
     pub entrances: &'a Arc<Entrances>,
     pub notices: &'a Arc<Notices>,
+    pub audit: Option<&'a Arc<AuditLog>>,
     /// None if this node has no store for tiered topics.
     pub bucket: Option<&'a Arc<Bucket>>,
     /// Ends the node once it has a reason.
@@ -97,7 +99,8 @@ impl Serving<'_> {
         let access = self.config.security.access.clone()?;
         let metadata = self.controller.metadata();
         let (clock, notices) = (Arc::clone(&self.seams.clock), Arc::clone(self.notices));
-        Some(Arc::new(Authority::new(access, metadata, clock, notices).of_node(self.config)))
+        let authority = Authority::new(access, metadata, clock, notices).of_node(self.config);
+        Some(Arc::new(authority.with_audit(self.audit.cloned())))
     }
 
     fn start_http_authenticator(&mut self, authority: Arc<Authority>) -> Arc<HttpAuthenticator> {
@@ -132,7 +135,7 @@ impl Serving<'_> {
             config: Arc::clone(self.config),
             live: self.live.clone(),
             controller: Arc::clone(self.controller),
-            link: Arc::new(link),
+            link: Arc::new(link.with_audit(self.audit.cloned())),
             metadata: self.controller.metadata(),
             clock: Arc::clone(&seams.clock),
             random: Arc::clone(&seams.random),

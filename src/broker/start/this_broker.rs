@@ -35,7 +35,10 @@ pub(crate) struct ThisBroker {
 impl ReplicaHost for ThisBroker {
     fn topic_config(&self, image: &Image, topic: &Topic) -> TopicConfig {
         let broker = self.live.at(image);
-        let config = TopicConfig::resolve(&topic.configs, &broker.topic_defaults);
+        let audit = (topic.name.as_str() == topic_name::AUDIT)
+            .then(|| broker.audit.topic_configs(&topic.configs));
+        let configs = audit.as_ref().unwrap_or(&topic.configs);
+        let config = TopicConfig::resolve(configs, &broker.topic_defaults);
         TopicConfig {
             producer_id_expiration: broker.producer_id_expiration,
             frees_space: topic.is_remote_metadata(),
@@ -164,6 +167,8 @@ fn keeping_state(topic: &str, config: TopicConfig) -> TopicConfig {
         topic_name::SHARE_GROUP_STATE => (false, true),
         // Clients write here too, and compaction would drop their records without a key.
         topic_name::SCHEMAS => (config.cleanup_compact, config.cleanup_delete),
+        // Its events are no state, and expire.
+        topic_name::AUDIT => return config,
         _ if topic_name::is_internal(topic) => (true, false),
         _ => return config,
     };

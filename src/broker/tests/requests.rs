@@ -382,6 +382,9 @@ pub fn fill(table: &mut impl Table, topic_id: Uuid) {
     table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
         own::confirm_leadership::ConfirmLeadershipRequest::default()
     });
+    table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
+        own::append_audit_events::AppendAuditEventsRequest { events: vec!["{}".into()] }
+    });
     table.row(Some(ErrorCode::TopicAuthorizationFailed), |_| {
         own::search_records::SearchRecordsRequest { topic: "t".into(), ..Default::default() }
     });

@@ -15,10 +15,10 @@ use super::successes;
 use super::world::{CONFIG, Node, context, seams, topic_id};
 use ottla_handlers::dispatch::{Bounds, Call, DispatchRow, Handler, Outcome};
 use ottla_handlers::guards::Guarded;
-use ottla_net::HostPort;
 use ottla_net::client::{ClientOptions, Connection};
 use ottla_net::secure::{ClientSecurity, Dialer, SecureNetwork};
 use ottla_net::server::{Handled, ServiceResponse};
+use ottla_net::{HostPort, Network};
 use ottla_protocol::codec::{Part, Reader};
 use ottla_protocol::header::{RequestHeader, decode_response_header};
 use ottla_protocol::messages::add_partitions_to_txn::{
@@ -138,29 +138,34 @@ const SECURED: &str = "inter.broker.listener.name=SASL_PLAINTEXT\n\
     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
     super.users=User:ada;User:ANONYMOUS\ndelegation.token.secret.key=key\n";
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_version_of_every_api_gets_a_successful_response() {
+/// Starts a node with an authorizer, whose super user is ada.
+pub(super) async fn secured_node(settings: &str) -> Node {
     let config = CONFIG.replace("PLAINTEXT://", "SASL_PLAINTEXT://");
-    let node = Node::start_from(seams(), &format!("{config}{SECURED}")).await;
-    let settings = |key: &str| {
-        let value = match key {
-            "security.protocol" => "SASL_PLAINTEXT",
-            "sasl.mechanism" => "PLAIN",
-            "sasl.jaas.config" => {
-                "org.apache.kafka.common.security.plain.PlainLoginModule required \
-                 username=\"ada\" password=\"secret\";"
-            }
-            _ => return None,
-        };
-        Some(value.to_owned())
+    Node::start_from(seams(), &format!("{config}{SECURED}{settings}")).await
+}
+
+/// Returns the network of ada, who gives this password.
+pub(super) fn network_of_ada(node: &Node, password: &str) -> Arc<dyn Network> {
+    let settings = |key: &str| match key {
+        "security.protocol" => Some("SASL_PLAINTEXT".to_owned()),
+        "sasl.mechanism" => Some("PLAIN".to_owned()),
+        "sasl.jaas.config" => Some(format!(
+            "org.apache.kafka.common.security.plain.PlainLoginModule required \
+             username=\"ada\" password=\"{password}\";"
+        )),
+        _ => None,
     };
     let dialer = Dialer::load(&ClientSecurity::read(&settings).unwrap()).unwrap();
     let dialer = Arc::new(ArcSwap::from_pointee(dialer));
-    let network =
-        SecureNetwork::new(Arc::clone(&node.seams.network), dialer, Arc::clone(&node.seams.random));
-    let address = HostPort::new("1", 9092);
-    let connect = || Connection::connect(&network, &address, ClientOptions::default());
-    let connection = connect().await.unwrap();
+    Arc::new(SecureNetwork::new(
+        Arc::clone(&node.seams.network),
+        dialer,
+        Arc::clone(&node.seams.random),
+    ))
+}
+
+/// Makes what [`requests::fill`] is about, and returns the topic's id.
+pub(super) async fn prepare_for_requests(connection: &Connection) -> uuid::Uuid {
     let topics = vec![CreatableTopic {
         name: "t".into(),
         num_partitions: 1,
@@ -168,10 +173,18 @@ async fn every_version_of_every_api_gets_a_successful_response() {
         ..Default::default()
     }];
     let created = connection.call(&CreateTopicsRequest { topics, ..Default::default() }).await;
-    let topic_id = created.unwrap().topics[0].topic_id;
-    coordinates_group(&connection, "g").await;
-    coordinates_transactions(&connection, "x").await;
+    coordinates_group(connection, "g").await;
+    coordinates_transactions(connection, "x").await;
+    created.unwrap().topics[0].topic_id
+}
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_version_of_every_api_gets_a_successful_response() {
+    let node = secured_node("").await;
+    let (network, address) = (network_of_ada(&node, "secret"), HostPort::new("1", 9092));
+    let connect = || Connection::connect(&*network, &address, ClientOptions::default());
+    let connection = connect().await.unwrap();
+    let topic_id = prepare_for_requests(&connection).await;
     let mut exchanges = Exchanges::default();
     requests::fill(&mut exchanges, topic_id);
     let (mut wrong, succeeded) = (Vec::new(), successes::in_each_version(&connection).await);

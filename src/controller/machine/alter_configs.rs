@@ -10,7 +10,7 @@ use crate::machine::draft::{Draft, min_isr};
 use crate::machine::settings::Settings;
 use crate::machine::{
     AlterConfigs, AlteredConfig, ConfigChange, ConfigOperation, ControllerRefusal, Decision, Reply,
-    Situation, remote_topic, tiering,
+    Situation, audit_topic, remote_topic, tiering,
 };
 use ottla_metadata::election::{self, Change, Search};
 use ottla_metadata::features::{self, CORDONS_ARE_STORED, METADATA_VERSION};
@@ -60,6 +60,9 @@ fn plan(
 ) -> Result<Configs, ControllerRefusal> {
     let now = current(situation, resource);
     let next = altered_configs(resource, &now, change)?;
+    if let ConfigResource::Topic(name) = resource {
+        audit_topic::check_configs(name, changed(&now, &next).map(|(key, _)| key))?;
+    }
     validate(situation, resource, &now, &next)?;
     exists(situation, resource)?;
     if let ConfigResource::Topic(name) = resource

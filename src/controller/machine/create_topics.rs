@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::machine::audit_topic;
 use crate::machine::directories::DirectoryLoads;
 use crate::machine::draft::Draft;
 use crate::machine::replicas::{self, uuid};
@@ -124,6 +125,7 @@ fn plan(
     let configs = topic.configs.iter().filter_map(|(key, it)| Some((key.clone(), it.clone()?)));
     let configs: BTreeMap<String, String> = configs.collect();
     tiering::check(situation, &topic.name, &BTreeMap::new(), &configs)?;
+    audit_topic::check_new(&topic.name, wanted_partitions(situation, topic), &configs)?;
     remote_topic::check_new(situation.image, &topic.name, &configs)?;
     let seed = situation.seed.rotate_left(u32::try_from(index % 128).unwrap_or(0));
     let topic_id = TopicId(uuid(seed, index));

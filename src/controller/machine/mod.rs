@@ -13,7 +13,7 @@
 //! - `reassign`: replicas move to other brokers; [`balancing`]: the cluster does so by itself
 //! - `directories`: failed, full and cordoned data directories, and where replicas really lie (KIP-858)
 //! - `mirrors`: mirrors of other clusters, and the promotion of their topics
-//! - `remote_topic`: what may not be done to `__remote_log_metadata`
+//! - `remote_topic`: what may not be done to `__remote_log_metadata`; `audit_topic`: to `__ottla_audit`
 //! - `features`: the feature levels of the cluster; `tiering`: which topics may be tiered
 //! - `once`: clients' commands are carried out once, however often they are sent
 //! - `elect_leaders`: elections on request, and the return of preferred leaders
@@ -37,6 +37,7 @@
 mod access;
 mod alter_configs;
 mod alter_partition;
+mod audit_topic;
 pub mod balancing;
 mod brokers;
 mod candidates;

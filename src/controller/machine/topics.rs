@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::machine::audit_topic;
 use crate::machine::create_topics::MAX_PARTITIONS_PER_REQUEST;
 use crate::machine::directories::DirectoryLoads;
 use crate::machine::draft::Draft;
@@ -35,10 +36,12 @@ pub(super) fn delete(situation: &Situation<'_>, topics: Vec<TopicRef>) -> Decisi
                 Some(topic) if deleted.contains(&topic.id) => {
                     Err(ControllerRefusal::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
                 }
-                Some(topic) => remote_topic::check_deletion(situation.image, topic).map(|()| {
-                    deleted.push(topic.id);
-                    draft.push(MetadataRecord::TopicRemoved { topic_id: topic.id });
-                }),
+                Some(topic) => audit_topic::check_deletion(&topic.name)
+                    .and(remote_topic::check_deletion(situation.image, topic))
+                    .map(|()| {
+                        deleted.push(topic.id);
+                        draft.push(MetadataRecord::TopicRemoved { topic_id: topic.id });
+                    }),
             };
             DeletedTopic { name, topic_id, result }
         })

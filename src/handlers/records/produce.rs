@@ -123,7 +123,9 @@ impl Produce {
         };
         let mut batches = Vec::new();
         for topic in &request.topic_data {
-            let Some(name) = self.name(topic, version) else { continue };
+            // The append refuses the audit log, but the transaction's marker would get in.
+            let name = self.name(topic, version).filter(|it| it.as_str() != topic_name::AUDIT);
+            let Some(name) = name else { continue };
             batches.extend(topic.partition_data.iter().filter_map(|data| {
                 let header = BatchHeader::parse(data.records.as_ref()?).ok()?;
                 let topic_partition = TopicPartition::new(name.clone(), data.index);

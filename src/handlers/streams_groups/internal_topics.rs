@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::topics::create_topics::new_topic;
 use crate::topics::guards::may_create_topic;
-use ottla_controller::machine::{Command, ControllerRefusal, MAX_PARTITIONS_PER_REQUEST, Reply};
+use ottla_controller::machine::{ControllerRefusal, MAX_PARTITIONS_PER_REQUEST, Reply};
 use ottla_coordinator::group::ids::GroupId;
 use ottla_metadata::MetadataSource;
 use ottla_net::server::RequestContext;
@@ -171,8 +171,9 @@ impl InternalTopics {
             return throttled;
         }
         let topics = within.iter().copied().map(new_topic).collect();
-        let command = Command::CreateTopics { topics, validate_only: false };
-        let mut refused = match self.link.submit(command, context, CREATION_WAIT).await {
+        let request = (ApiKey::StreamsGroupHeartbeat, context);
+        let mut refused = match self.link.create_on_first_use(topics, request, CREATION_WAIT).await
+        {
             Ok(Reply::CreatedTopics(results)) => {
                 let refused = results.into_iter().filter_map(|created| match created.result {
                     Ok(_) => {

@@ -11,6 +11,7 @@ use crate::transactions::fencing;
 use ottla_coordinator::transaction::command::{AddPartitions, VerifyPartitions};
 use ottla_coordinator::transaction_coordinator::TransactionCoordinator;
 use ottla_metadata::MetadataSource;
+use ottla_metadata::topic_name::AUDIT;
 use ottla_protocol::messages::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
     AddPartitionsToTxnResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTopicResult,
@@ -68,7 +69,8 @@ impl AddPartitionsToTxn {
         let requested = transaction.topics.iter().flat_map(topic_partitions);
         let (known, unknown): (BTreeSet<_>, BTreeSet<_>) = {
             let image = self.metadata.image();
-            requested.partition(|topic_partition| image.partition(topic_partition).is_some())
+            // Markers would get into the audit log that way.
+            requested.partition(|it| it.topic.as_str() != AUDIT && image.partition(it).is_some())
         };
         let mut errors = BTreeMap::new();
         if unknown.is_empty() || transaction.verify_only {

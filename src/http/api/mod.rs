@@ -21,7 +21,7 @@
 //! - `brokers`: what each broker has; `plans`: spreads that evenly, or takes a broker away; `reassignments`:
 //!   carries plans out, and shows how far they are, by the `pace` of the copying
 //! - `mirrors`: topics on their way here from another cluster
-//! - `security`: ACLs, users and quotas
+//! - `security`: ACLs, users, quotas and the audit log
 //! - `timeline`, `throughput`: the events in the cluster, and its traffic
 //! - `age`: a header for responses that may be out of date
 //! - `events`: a stream of changes in the cluster
@@ -143,6 +143,7 @@ pub(super) fn router() -> OpenApiRouter<Arc<Node>> {
         .routes(routes!(security::users::list_users))
         .routes(routes!(security::users::set_password, security::users::delete_user))
         .routes(routes!(security::quotas::list_quotas, security::quotas::change_quotas))
+        .routes(routes!(security::audit::list_audit_events))
         .routes(routes!(timeline::show))
         .routes(routes!(throughput::show))
         .routes(routes!(events::follow))

@@ -9,7 +9,7 @@
 //   records that wait for a time, and waking wakes or cancels those
 // - brokers: their list; moving shows what a plan for them costs, and how far it is
 // - mirrors: topics on their way here from another cluster; promotion makes them writable
-// - security: acls, users, quotas
+// - security: acls, users, quotas, audit
 // - parts: table, chart, story, dialog, notices; dom draws them, format writes numbers and times
 // - what is asked and heard: api (requests), live (events), fresh (both, for what is shown)
 // - who uses the console: session, signin

@@ -1,12 +1,13 @@
-// Who may connect and do what: ACLs, users and quotas, each with an address of its own.
+// Who may connect and do what: ACLs, users, quotas and the audit log, each with an address of its own.
 
 import { acls } from './acls.js';
+import { audit } from './audit.js';
 import { h } from './dom.js';
 import { quotas } from './quotas.js';
 import { link } from './router.js';
 import { users } from './users.js';
 
-const TABS = new Map([['', ['ACLs', acls]], ['users', ['Users', users]], ['quotas', ['Quotas', quotas]]]);
+const TABS = new Map([['', ['ACLs', acls]], ['users', ['Users', users]], ['quotas', ['Quotas', quotas]], ['audit', ['Audit log', audit]]]);
 
 export function show(main, { path: [, wanted], query }, signal) {
   const tab = TABS.has(wanted) ? wanted : '';

@@ -116,7 +116,9 @@ async fn finish_login(
     let (oidc, cookies) = enabled(&node, &callback.redirect_uri)?;
     let (cluster_id, address) = (oidc.cluster_id(), peer.address.ip());
     let refused = |why: &str| {
-        tracing::info!("did not let in the HTTP client at {address}: {why}");
+        if let Some(authenticator) = &node.authenticator {
+            authenticator.note_failed_login(None, address, "OIDC", why);
+        }
         ApiError::new(StatusCode::UNAUTHORIZED, "NOT_SIGNED_IN", why)
     };
     let client = &oidc.provider.client;

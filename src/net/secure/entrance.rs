@@ -19,7 +19,7 @@ use crate::rewound::Rewound;
 use crate::secure::sessions::{SaslGate, SaslReply, Session};
 use crate::secure::tls::ServerTls;
 use crate::secure::trust::fault;
-use crate::service::{Handled, RequestContext, Service, ServiceResponse};
+use crate::service::{Handled, LoginFailure, RequestContext, Service, ServiceResponse};
 use crate::transport::BoxStream;
 use ottla_protocol::codec::{Part, Reader};
 use ottla_protocol::header::{RequestHeader, decode_request_header};
@@ -135,11 +135,18 @@ impl Entrance {
         let (mut stream, subject) = match &self.tls {
             None => (stream, None),
             Some(tls) => {
-                let accepted = tls.accept(stream).await.map_err(EntranceRefusal::Tls)?;
+                let failed = |refusal: &EntranceRefusal| {
+                    let reason = refusal.to_string();
+                    let failure =
+                        LoginFailure { user: None, mechanism: "TLS", client_id: None, reason };
+                    service.login_failed(context, &failure);
+                };
+                let accepted = tls.accept(stream).await.map_err(EntranceRefusal::Tls);
+                let accepted = accepted.inspect_err(failed)?;
                 let rules = tls.mapping_rules();
                 let name = accepted.subject.map(|subject| rules.name(&subject)).transpose();
-                let name = name.map_err(|error| EntranceRefusal::Unmapped(error.to_string()))?;
-                (accepted.stream, name)
+                let name = name.map_err(|error| EntranceRefusal::Unmapped(error.to_string()));
+                (accepted.stream, name.inspect_err(failed)?)
             }
         };
         let Some(gate) = &self.sasl else {
@@ -175,11 +182,16 @@ async fn sign_in(
     context: &RequestContext,
     service: &dyn Service,
 ) -> Result<(), EntranceRefusal> {
+    let report = |session: &mut Session| {
+        session.take_failure().inspect(|failure| service.login_failed(context, failure));
+    };
     let mut is_bare = false;
     while session.user().is_none() {
         let frame = next_frame(stream, frames).await?;
         if is_bare {
-            match session.respond_bare(&frame) {
+            let reply = session.respond_bare(&frame);
+            report(session);
+            match reply {
                 Ok(response) => send(stream, vec![response.into()]).await?,
                 Err(reason) => return refuse(reason).await,
             }
@@ -195,9 +207,18 @@ async fn sign_in(
         }
         if !Session::concerns(header.api_key) {
             let name = ApiKey::from_i16(header.api_key).map_or("unknown", ApiKey::name);
-            return Err(EntranceRefusal::TooSoon(name.to_owned()));
+            let refusal = EntranceRefusal::TooSoon(name.to_owned());
+            let (client_id, reason) =
+                (header.client_id.map(|it| it.to_string()), refusal.to_string());
+            service.login_failed(
+                context,
+                &LoginFailure { user: None, mechanism: "SASL", client_id, reason },
+            );
+            return Err(refusal);
         }
-        match session.respond(&header, body) {
+        let reply = session.respond(&header, body);
+        report(session);
+        match reply {
             SaslReply::Response(parts) => send(stream, parts).await?,
             SaslReply::Refused(parts, reason) => {
                 tokio::time::sleep(REFUSAL_DELAY).await;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::service::LoginFailure;
 use ottla_protocol::codec::{Message, Part, Reader, Writer};
 use ottla_protocol::header::{RequestHeader, encode_response_header};
 use ottla_protocol::messages::sasl_authenticate::{
@@ -43,6 +44,10 @@ pub struct Session {
     gate: Arc<SaslGate>,
     exchange: Option<Exchange>,
     signed_in: Option<SignedIn>,
+    /// Until it is taken.
+    failure: Option<LoginFailure>,
+    /// Of the last request.
+    client_id: Option<String>,
 }
 
 struct SignedIn {
@@ -57,7 +62,22 @@ struct SignedIn {
 
 impl Session {
     pub fn new(gate: Arc<SaslGate>) -> Session {
-        Session { gate, exchange: None, signed_in: None }
+        Session { gate, exchange: None, signed_in: None, failure: None, client_id: None }
+    }
+
+    /// Returns why the last message has ended the attempt, if it has.
+    pub fn take_failure(&mut self) -> Option<LoginFailure> {
+        self.failure.take()
+    }
+
+    fn fail(&mut self, reason: &str) {
+        let exchange = self.exchange.as_ref();
+        self.failure = Some(LoginFailure {
+            user: exchange.and_then(Exchange::claimed_user).or(self.user()).map(str::to_owned),
+            mechanism: exchange.map_or("SASL", |it| it.mechanism().name()),
+            client_id: self.client_id.clone(),
+            reason: reason.to_owned(),
+        });
     }
 
     /// True if requests of this API belong to the sign-in.
@@ -102,6 +122,7 @@ impl Session {
     /// Answers a request that belongs to the sign-in.
     pub fn respond(&mut self, header: &RequestHeader, body: Bytes) -> SaslReply {
         let version = header.api_version;
+        self.client_id = header.client_id.as_ref().map(ToString::to_string);
         if header.api_key == ApiKey::SaslHandshake.code() {
             return match read::<SaslHandshakeRequest>(version, body) {
                 Ok(request) => self.handshake(&request, version, header.correlation_id),
@@ -160,10 +181,10 @@ impl Session {
                 let requested = &*request.mechanism;
                 let has: Vec<_> = self.gate.mechanisms.iter().map(|it| it.name()).collect();
                 let has = has.join(", ");
-                SaslReply::Refused(
-                    parts,
-                    format!("the client asks for {requested:?}, and the listener has {has}"),
-                )
+                let reason =
+                    format!("the client asks for {requested:?}, and the listener has {has}");
+                self.fail(&reason);
+                SaslReply::Refused(parts, reason)
             }
         }
     }
@@ -197,6 +218,20 @@ impl Session {
 
     /// Returns the server's message, and how many milliseconds the session lasts.
     fn step(&mut self, message: &[u8]) -> Result<(Bytes, i64), SaslRefusal> {
+        let reason = |exchange: &Exchange| exchange.refusal().map(|it| it.reason.clone());
+        let had_failed = self.exchange.as_ref().and_then(reason).is_some();
+        let step = self.advance(message);
+        // A client whose token is refused may leave without the last message.
+        let failed = step.as_ref().err().map(|it| it.reason.clone());
+        if let Some(reason) = failed.or_else(|| self.exchange.as_ref().and_then(reason))
+            && !had_failed
+        {
+            self.fail(&reason);
+        }
+        step
+    }
+
+    fn advance(&mut self, message: &[u8]) -> Result<(Bytes, i64), SaslRefusal> {
         let refuse =
             |text: &str| SaslRefusal { error_message: text.to_owned(), reason: text.to_owned() };
         let Some(exchange) = &mut self.exchange else {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 
+use crate::audit::{AuditLog, Origin};
 use crate::security::Notices;
 use crate::security::refusals::{Refusals, Refused};
 use ottla_config::BrokerConfig;
@@ -18,7 +19,8 @@ use ottla_net::server::RequestContext;
 use ottla_security::acl::{
     AccessRequest, Acl, AclIndex, Operation, Permission, ResourceType, Ruling, host_of,
 };
-use ottla_types::{Clock, TopicId, TopicName};
+use ottla_security::audit::{Activity, Actor, AuditEvent};
+use ottla_types::{Clock, ErrorCode, TopicId, TopicName};
 
 /// Keeps the rules of access.
 pub struct Authority {
@@ -32,6 +34,7 @@ pub struct Authority {
     arranging: Mutex<()>,
     refusals: Refusals,
     notices: Arc<Notices>,
+    audit: Option<Arc<AuditLog>>,
 }
 
 #[derive(Default)]
@@ -57,7 +60,18 @@ impl Authority {
             arranging: Mutex::default(),
             refusals: Refusals::new(Arc::clone(&notices)),
             notices,
+            audit: None,
         }
+    }
+
+    /// Records refusals and failed logins there.
+    #[must_use]
+    pub fn with_audit(self, audit: Option<Arc<AuditLog>>) -> Authority {
+        Authority { audit, ..self }
+    }
+
+    pub fn audit(&self) -> Option<&Arc<AuditLog>> {
+        self.audit.as_ref()
     }
 
     /// Takes from a node's configuration how to recognise nodes that are no super users.
@@ -85,6 +99,8 @@ impl Authority {
             image,
             is_authenticated: None,
             is_signed_in: None,
+            origin: Origin::default(),
+            is_audited: true,
         }
     }
 
@@ -135,6 +151,9 @@ pub struct Rights {
     image: Arc<Image>,
     is_authenticated: Option<Condition>,
     is_signed_in: Option<Condition>,
+    origin: Origin,
+    /// False if the caller records the refusals.
+    is_audited: bool,
 }
 
 type Condition = Arc<dyn Fn() -> bool + Send + Sync>;
@@ -165,6 +184,29 @@ impl Rights {
         Rights { is_signed_in: None, ..self }
     }
 
+    /// The same rights, whose audit events name this request.
+    #[must_use]
+    pub fn for_request(mut self, origin: impl FnOnce() -> Origin) -> Rights {
+        if self.authority.audit.is_some() {
+            self.origin = origin();
+        }
+        self
+    }
+
+    /// The same rights, for a caller that puts their refusals into the audit log itself.
+    #[must_use]
+    pub fn unaudited(&self) -> Rights {
+        Rights { is_audited: false, ..self.clone() }
+    }
+
+    /// An event that says who asks, and no more.
+    pub fn audit_event(&self) -> AuditEvent {
+        let Origin { operation, client, via } = self.origin.clone();
+        let principal = self.principal.to_string();
+        let actor = Actor { principal, address: Some(self.address), client, via };
+        AuditEvent { actor, operation: operation.into_owned(), ..AuditEvent::default() }
+    }
+
     /// False once the session or the token of an HTTP request has ended.
     pub fn is_signed_in(&self) -> bool {
         self.is_signed_in.as_ref().is_none_or(|is_so| is_so())
@@ -193,8 +235,11 @@ impl Rights {
     /// True if the client may do it. A refusal is logged.
     pub fn may(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         let may = self.sees(operation, resource_type, name);
-        // Ottla's own tools ask for the unlisted topic whenever they list topics.
-        if !may && !is_unlisted(name) {
+        // Ottla's own tools ask for the unlisted topics whenever they list topics.
+        if !may && !(operation == Operation::Describe && is_unlisted(name)) {
+            if let Some(audit) = self.authority.audit.as_ref().filter(|_| self.is_audited) {
+                audit.record(self.denial(operation, resource_type, name));
+            }
             let refused = Refused {
                 principal: Arc::clone(&self.principal),
                 operation,
@@ -204,6 +249,33 @@ impl Rights {
             self.authority.refusals.note(refused, &self.host, self.authority.clock.monotonic());
         }
         may
+    }
+
+    fn denial(&self, operation: Operation, resource_type: ResourceType, name: &str) -> AuditEvent {
+        use Operation::*;
+        let activity = match operation {
+            Create | CreateTokens => Activity::Create,
+            Describe | DescribeConfigs | DescribeTokens | Read => Activity::Read,
+            Alter | AlterConfigs | IdempotentWrite | Write => Activity::Update,
+            Delete => Activity::Delete,
+            All | ClusterAction | TwoPhaseCommit => Activity::Other,
+        };
+        let event = AuditEvent {
+            activity,
+            action: operation.title().to_owned(),
+            resource_type: resource_type.title().to_owned(),
+            resource: name.to_owned(),
+            ..self.audit_event()
+        };
+        event.ended_with(match resource_type {
+            ResourceType::Cluster => ErrorCode::ClusterAuthorizationFailed,
+            ResourceType::Group => ErrorCode::GroupAuthorizationFailed,
+            ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,
+            ResourceType::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
+            ResourceType::DelegationToken | ResourceType::User => {
+                ErrorCode::DelegationTokenAuthorizationFailed
+            }
+        })
     }
 
     /// As [`Rights::may`], for lists that leave out what a client may not see: nothing is refused.
@@ -290,6 +362,11 @@ impl Rights {
     /// Returns the topic with that id.
     pub fn topic_name(&self, id: uuid::Uuid) -> Option<&TopicName> {
         self.image.topic_name(TopicId(id))
+    }
+
+    /// The ACLs, users and tokens of the same moment.
+    pub fn access(&self) -> &Access {
+        &self.image.access
     }
 
     pub fn has_topic(&self, name: &str) -> bool {

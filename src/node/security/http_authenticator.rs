@@ -14,6 +14,7 @@ use tokio::sync::Semaphore;
 
 use crate::security::accounts::ListenerAccounts;
 use crate::security::{Authority, Rights};
+use ottla_security::audit::{Actor, AuditEvent};
 use ottla_security::sasl::scram::is_password;
 use ottla_security::sasl::{Accounts, Identity, Mechanism};
 use ottla_storage::{Offload, offload};
@@ -114,7 +115,15 @@ impl HttpAuthenticator {
         let login = match known.filter(|(login, _)| login.is_valid(&self.accounts)) {
             Some((login, _)) => login,
             None => {
-                let (login, _) = self.check(read(shown).ok_or(WRONG)?, address).await?;
+                let shown = read(shown).ok_or(WRONG).inspect_err(|_| {
+                    self.note_failed_login(
+                        None,
+                        address,
+                        "HTTP",
+                        "its Authorization header cannot be read",
+                    );
+                })?;
+                let (login, _) = self.check(shown, address).await?;
                 self.remember(digest, login.clone(), now);
                 login
             }
@@ -167,6 +176,21 @@ impl HttpAuthenticator {
         rights.lasting_while(|| true, is_signed_in)
     }
 
+    /// Tells the node's log and the audit log. `user` is the name that the client gave.
+    pub fn note_failed_login(
+        &self,
+        user: Option<&str>,
+        address: IpAddr,
+        mechanism: &str,
+        why: &str,
+    ) {
+        tracing::info!("did not let in the HTTP client at {address}: {why}");
+        if let Some(audit) = self.authority.audit() {
+            let actor = Actor { address: Some(address), ..Actor::default() };
+            audit.record(AuditEvent::failed_login(user, actor, mechanism, why));
+        }
+    }
+
     /// Ends a session.
     pub fn sign_out(&self, id: &str) {
         self.sessions.lock().remove(&self.digest(id));
@@ -217,7 +241,9 @@ impl HttpAuthenticator {
         };
         let identity = self.identify(shown).await;
         if identity.is_none() {
-            tracing::info!("did not let in the HTTP client at {address}: {WRONG}");
+            let user = before.as_ref().map(|login| login.user.as_str());
+            let mechanism = if user.is_some() { "HTTP password" } else { "HTTP token" };
+            self.note_failed_login(user, address, mechanism, WRONG);
             tokio::time::sleep(REFUSAL_DELAY).await;
         }
         let identity = identity.ok_or(WRONG)?;

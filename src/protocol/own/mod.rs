@@ -14,12 +14,14 @@
 //! - [`remote_log_metadata`]: a leader reads and changes the list of its partition's objects
 //! - [`describe_remote_logs`]: what of a log lies in remote storage; [`verify_remote_log`]: checks one object there
 //! - [`confirm_leadership`]: a broker asks another which partitions it still leads
+//! - [`append_audit_events`]: a node hands its audit events to the leader of their topic
 //! - [`fingerprint`]: no API, but a field that followers add to Fetch; [`removed_tombstones`]: one in its response;
 //!   [`compaction_basis`]: one in both
 
 pub mod alter_mirrors;
 pub mod alter_schemas;
 pub mod alter_sleepers;
+pub mod append_audit_events;
 pub mod compaction_basis;
 pub mod confirm_leadership;
 pub mod describe_activity;
@@ -35,6 +37,9 @@ pub mod search_records;
 pub mod verify_logs;
 pub mod verify_mirror;
 pub mod verify_remote_log;
+
+/// The topic that is the audit log.
+pub const AUDIT: &str = "__ottla_audit";
 
 /// The topic that keeps the rebalances of groups.
 pub const GROUP_HISTORY: &str = "__ottla_group_history";

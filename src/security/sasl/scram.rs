@@ -180,6 +180,10 @@ impl ScramServer {
         &self.credential
     }
 
+    pub(super) fn user(&self) -> &str {
+        &self.user
+    }
+
     /// Answers the client's first message. `nonce` is a random text.
     ///
     /// # Errors

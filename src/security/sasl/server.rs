@@ -9,6 +9,7 @@ use crate::sasl::{Accounts, Identity, Mechanism, ScramCredential};
 pub struct Exchange {
     mechanism: Mechanism,
     state: State,
+    claimed_user: Option<String>,
 }
 
 enum State {
@@ -41,7 +42,22 @@ pub struct SaslRefusal {
 impl Exchange {
     #[must_use]
     pub fn new(mechanism: Mechanism) -> Self {
-        Self { mechanism, state: State::Begins }
+        Self { mechanism, state: State::Begins, claimed_user: None }
+    }
+
+    /// The name that the client has given, proven or not. A token gives none.
+    #[must_use]
+    pub fn claimed_user(&self) -> Option<&str> {
+        self.claimed_user.as_deref()
+    }
+
+    /// The refusal that the client's next message gets, whatever it is.
+    #[must_use]
+    pub fn refusal(&self) -> Option<&SaslRefusal> {
+        match &self.state {
+            State::Refused(refusal) => Some(refusal),
+            State::Begins | State::Scram(_) | State::Over => None,
+        }
     }
 
     #[must_use]
@@ -86,10 +102,14 @@ impl Exchange {
         accounts: &dyn Accounts,
     ) -> Result<Step, SaslRefusal> {
         match self.mechanism {
-            Mechanism::Plain => plain(message, accounts),
+            Mechanism::Plain => {
+                self.claimed_user = PlainMessage::read(message).ok().map(|it| it.user.to_owned());
+                plain(message, accounts)
+            }
             Mechanism::ScramSha256 | Mechanism::ScramSha512 => {
                 let begun = ScramServer::begin(self.mechanism, message, nonce, accounts);
                 let (server, answer) = begun.map_err(|reason| self.refuse(reason))?;
+                self.claimed_user = Some(server.user().to_owned());
                 self.state = State::Scram(server);
                 Ok(Step::Continue(answer))
             }

@@ -11,7 +11,7 @@ use crate::machine::{AlterConfigs, Command, ConfigChange, ConfigOperation, NewRe
 use ottla_metadata::placement::Candidate;
 use ottla_metadata::spread::Spread;
 use ottla_metadata::topic_name::{
-    CONSUMER_OFFSETS, GROUP_HISTORY, REMOTE_LOG_METADATA, SCHEMAS, SHARE_GROUP_STATE,
+    AUDIT, CONSUMER_OFFSETS, GROUP_HISTORY, REMOTE_LOG_METADATA, SCHEMAS, SHARE_GROUP_STATE,
     TRANSACTION_STATE,
 };
 use ottla_metadata::{ConfigResource, Image, Partition, Topic};
@@ -48,13 +48,14 @@ pub const KEYS: [&str; 7] = [
 ];
 
 const MIN_ISR: &str = "min.insync.replicas";
-const TOPICS: [&str; 6] = [
+const TOPICS: [&str; 7] = [
     CONSUMER_OFFSETS,
     TRANSACTION_STATE,
     SHARE_GROUP_STATE,
     SCHEMAS,
     GROUP_HISTORY,
     REMOTE_LOG_METADATA,
+    AUDIT,
 ];
 
 /// Those of [`KEYS`] that are set.

@@ -8,6 +8,7 @@ use ottla_config::security::keys::KEYS as SECURITY_KEYS;
 use ottla_config::{BalanceMode, BrokerConfig, LiveConfig};
 use ottla_metadata::features::ELIGIBLE_LEADER_REPLICAS;
 use ottla_metadata::group_config::GroupConfigKey;
+use ottla_metadata::topic_name::AUDIT;
 use ottla_metadata::{
     ConfigMap, ConfigResource, Image, MetadataSource, client_metrics_config, group_config,
 };
@@ -111,7 +112,11 @@ impl ConfigView {
     /// Returns a topic's configuration; `None` if there is no such topic.
     pub fn topic(&self, name: &str) -> Option<Vec<DescribedConfig>> {
         let image = self.metadata.image();
-        image.topic(name).map(|topic| self.topic_with(&topic.configs))
+        let stored = &image.topic(name)?.configs;
+        Some(match name {
+            AUDIT => self.topic_with(&self.live.started_with().audit.topic_configs(stored).into()),
+            _ => self.topic_with(stored),
+        })
     }
 
     /// Returns the values that are set for a topic itself; `None` if there is no such topic.

@@ -3,7 +3,9 @@
 //! - `acls`: lists, creates, deletes and explains ACLs
 //! - `users`: the users of SCRAM
 //! - `quotas`: client quotas
+//! - `audit`: the audit log
 
 pub(super) mod acls;
+pub(super) mod audit;
 pub(super) mod quotas;
 pub(super) mod users;

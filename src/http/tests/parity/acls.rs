@@ -193,6 +193,42 @@ async fn every_route_gives_the_verdict_of_its_kafka_requests() {
     served.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn changes_denials_and_failed_logins_over_http_are_audited_with_their_user() {
+    let served = start("").await;
+    compare(&served, "1", 0..2).await;
+    let guess = signed_in("guesser", "hunter2");
+    served.exchange("GET /api/v1/topics", &guess, "").await;
+    let events = async |query: &str| {
+        let request = format!("GET /api/v1/audit?limit=500&{query}");
+        let response = served.send_as("root", &request, &Value::Null).await.1;
+        assert!(!response.contains("hunter2"));
+        serde_json::from_str::<Value>(&response).unwrap()["events"].as_array().unwrap().clone()
+    };
+    // The node's events keep their order.
+    let has_all = async {
+        while events("principal=guesser&result=failure&operation=HTTP").await.is_empty() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, has_all).await.expect("the event of a failed login");
+    let mut changes = events("principal=user0&result=success").await;
+    changes.retain(|it| it["ocsf"]["actor"]["invoked_by"].is_string());
+    let found: BTreeSet<&str> =
+        changes.iter().map(|it| it["operation"].as_str().unwrap()).collect();
+    let made = rows(ROUTES).filter(|[_, _, status, ..]| status.starts_with('2'));
+    let apis =
+        made.flat_map(|row| row[3].split_whitespace().map(|it| it.split(':').next().unwrap()));
+    for api in apis
+        .filter(|api| ["Alter", "Create", "Delete", "Offset"].iter().any(|it| api.starts_with(it)))
+    {
+        assert!(found.iter().any(|it| it.ends_with(api)), "{api} is not among {found:?}");
+    }
+    let denied = events("principal=user1&result=denied&operation=GET%20/api/v1/audit").await;
+    assert_eq!(denied[0]["resource"], "__ottla_audit");
+    served.stop().await;
+}
+
 /// Like one of 0.3.0, a broker without an authorizer takes the node's requests for the node's own.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn verdicts_are_the_same_if_the_leader_does_not_know_the_user() {
