@@ -48,11 +48,11 @@ pub struct AuditArgs {
     /// Only this result: success, denied, failure or unknown
     #[arg(long)]
     result: Option<AuditResult>,
-    /// Only events from this time on: YYYY-MM-DDTHH:mm:SS, in UTC unless it names a zone
-    #[arg(long, value_name = "TIME", value_parser = parse_datetime)]
+    /// Only events from this time on: YYYY-MM-DD or YYYY-MM-DDTHH:mm:SS, in UTC unless it names a zone
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
     since: Option<TimestampMs>,
     /// Only events up to this time
-    #[arg(long, value_name = "TIME", value_parser = parse_datetime, conflicts_with = "follow")]
+    #[arg(long, value_name = "TIME", value_parser = parse_time, conflicts_with = "follow")]
     until: Option<TimestampMs>,
     /// List only the newest COUNT events
     #[arg(long, value_name = "COUNT", default_value_t = 50)]
@@ -85,9 +85,18 @@ pub(super) async fn run(args: AuditArgs) -> anyhow::Result<ExitCode> {
     }
     let span = span.unwrap_or(Offset::ZERO..Offset::ZERO);
     let mut next = span.end;
-    print(&explained(reader.newest(span, args.limit).await)?, args.json)?;
+    let newest = explained(reader.newest(span, args.limit).await)?;
+    if !args.follow && newest.is_empty() {
+        eprintln!("No event matches.");
+    } else if !args.follow && newest.len() == args.limit {
+        eprintln!("These are the newest {} events; --limit lists more.", args.limit);
+    }
+    print(&newest, args.json)?;
+    if !args.follow {
+        return Ok(ExitCode::SUCCESS);
+    }
     let mut is_lost = false;
-    while args.follow {
+    loop {
         match reader.after(next).await {
             Ok((_, end)) if end == next => tokio::time::sleep(POLL_INTERVAL).await,
             Ok((records, end)) => {
@@ -103,7 +112,6 @@ pub(super) async fn run(args: AuditArgs) -> anyhow::Result<ExitCode> {
             }
         }
     }
-    Ok(ExitCode::SUCCESS)
 }
 
 struct Reader<'a> {
@@ -153,6 +161,12 @@ impl Reader<'_> {
     }
 }
 
+/// Also takes a date alone, and a time as this tool prints it.
+fn parse_time(text: &str) -> Result<TimestampMs, String> {
+    let text = text.trim_end_matches(" UTC").replacen(' ', "T", 1);
+    parse_datetime(&if text.contains('T') { text } else { text + "T00:00:00" })
+}
+
 fn is_denial(failure: &ClientFailure) -> bool {
     failure.code() == Some(ErrorCode::TopicAuthorizationFailed)
 }
@@ -192,6 +206,14 @@ fn escaped(json: &str) -> String {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+
+    #[test]
+    fn time_is_taken_as_it_is_printed() {
+        for text in ["1970-01-02", "1970-01-02 00:00:00.000 UTC", "1970-01-02T01:00:00+01:00"] {
+            assert_eq!(parse_time(text), Ok(TimestampMs(86_400_000)), "{text}");
+        }
+        assert!(parse_time("1h").is_err());
+    }
 
     #[test]
     fn json_is_safe_for_a_terminal_and_says_the_same() {

@@ -46,9 +46,9 @@ pub(super) async fn run(args: TimelineArgs) -> anyhow::Result<ExitCode> {
     let options = ClusterOptions::from_properties(&servers, "ottla-timeline", &properties)?;
     let cluster = connect(options).await?;
     let topic = args.topic.as_deref();
-    let fetched = newest(&cluster, args.limit, topic)
-        .await
-        .context("no timeline: only brokers of Ottla keep one")?;
+    let fetched = newest(&cluster, args.limit, topic).await.context(
+        "no timeline: only brokers of Ottla keep one, and it takes Describe on the cluster",
+    )?;
     if let Some(topic) = topic.filter(|_| fetched.topic == TimelineTopicState::Unknown) {
         let missing =
             format!("Topic '{topic}' does not exist, and no event that is kept is about it");

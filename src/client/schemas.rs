@@ -72,6 +72,11 @@ impl Cluster {
         let topic = TopicName::new(SCHEMAS);
         let change = change.map(serde_json::to_vec).transpose().map_err(unreadable)?;
         let request = AlterSchemasRequest { change: change.map(Into::into) };
+        // Another broker's refusal would stand in the audit log.
+        if request.change.is_some() && self.partition(&topic, PartitionId(0)).is_none() {
+            let refresh = || self.refresh(Some(std::slice::from_ref(&topic)), false);
+            self.retry("the schema registry", refresh).await?;
+        }
         self.retry("the schema registry", || async {
             let outcome = self.call_registry(&topic, &request).await;
             // Who leads may have changed, or the topic is new.

@@ -10,8 +10,8 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 
 use super::group::command::{
-    ChangelogEnds, Client, Command, Effect, GroupRequest, GroupResponse, ListFilter, RequireStable,
-    ShareCommand, StreamsCommand, StreamsHeartbeatOutcome,
+    ChangelogEnds, Client, Command, Describable, Effect, GroupRequest, GroupResponse, ListFilter,
+    RequireStable, ShareCommand, StreamsCommand, StreamsHeartbeatOutcome,
 };
 use super::group::ids::GroupId;
 use super::group::share::job::{JobOutcome, StateJob};
@@ -64,6 +64,8 @@ const PORTION: usize = 1_000;
 pub struct GroupCaller {
     pub client: Client,
     pub version: i16,
+    /// Only the consumer protocol asks it, for subscriptions by regular expression.
+    pub describable: Describable,
 }
 
 /// The groups of a broker at one moment, for metrics.
@@ -547,8 +549,8 @@ impl GroupCoordinator {
         body: R,
     ) -> impl FnOnce(RequestId) -> GroupRequest<R> + use<R> {
         let fresh = self.random.uuid();
-        let GroupCaller { client, version } = caller;
-        move |request_id| GroupRequest { request_id, client, version, fresh, body }
+        let GroupCaller { client, version, describable } = caller;
+        move |request_id| GroupRequest { request_id, client, version, fresh, describable, body }
     }
 
     /// Asks the coordinator of each group, with one command per partition.

@@ -112,12 +112,19 @@ pub(super) fn take_out<T>(items: &mut Vec<T>, may: impl Fn(&T) -> bool) -> std::
     denied.into_iter()
 }
 
-/// True if the client may do it with a topic that is named, or given by its id. An unknown id names
-/// nothing that could be revealed.
+/// True if the client may do it with a topic that is named, or given by its id. A client may send both, for
+/// different topics, so both are checked. An unknown id alone is refused: the handler's metadata may be newer.
 pub(super) fn may_use(rights: &Rights, operation: Operation, name: &str, id: Uuid) -> bool {
-    match id.is_nil() {
-        true => rights.topic(operation, name),
-        false => rights.topic_name(id).is_none_or(|name| rights.topic(operation, name)),
+    let is_named = id.is_nil() || !name.is_empty();
+    (!is_named || rights.topic(operation, name))
+        && rights.topic_name(id).map_or(is_named, |name| rights.topic(operation, name))
+}
+
+/// The error for a topic that [`may_use`] has refused. Clients retry an unknown id, as the topic may be new.
+pub(super) fn topic_refusal(rights: &Rights, name: &str, id: Uuid) -> ErrorCode {
+    match name.is_empty() && !id.is_nil() && rights.topic_name(id).is_none() {
+        true => ErrorCode::UnknownTopicId,
+        false => ErrorCode::TopicAuthorizationFailed,
     }
 }
 

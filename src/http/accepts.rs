@@ -22,6 +22,7 @@ use crate::health::is_about_health;
 use ottla_net::rewound::Rewound;
 use ottla_net::server::accept_error;
 use ottla_net::transport::{BoxStream, Listener};
+use ottla_node::security::http_authenticator::HttpAuthenticator;
 
 /// The most connections at one time, on all listeners together.
 const MAX_CONNECTIONS: usize = 256;
@@ -45,6 +46,8 @@ pub(super) struct Accepts {
     listener: Box<dyn Listener>,
     slots: Arc<Semaphore>,
     tls: Option<Arc<Certificate>>,
+    /// Set once the node serves, if it has an authorizer.
+    pub authenticator: Arc<OnceLock<Arc<HttpAuthenticator>>>,
     /// Without a slot, the oldest first. Each future ends with a connection that can be served, or
     /// with none if its client has left.
     waiting: VecDeque<BoxFuture<'static, Option<Accepted>>>,
@@ -56,7 +59,7 @@ impl Accepts {
         slots: Arc<Semaphore>,
         tls: Option<Arc<Certificate>>,
     ) -> Accepts {
-        Accepts { listener, slots, tls, waiting: VecDeque::new() }
+        Accepts { listener, slots, tls, authenticator: Arc::default(), waiting: VecDeque::new() }
     }
 
     /// Waits for a connection that can be served. May be dropped and called again.
@@ -95,9 +98,17 @@ impl Accepts {
 
     /// Returns the connection if there is a slot. Otherwise it waits.
     fn enter(&mut self, stream: BoxStream, peer: SocketAddr) -> Option<Accepted> {
-        let user = Arc::default();
+        let (user, authenticator) = (Arc::default(), Arc::clone(&self.authenticator));
+        let refused = move |why: &str| match authenticator.get() {
+            Some(authenticator) => {
+                authenticator.note_failed_login(None, peer.ip(), "HTTP TLS", why)
+            }
+            None => tracing::info!("did not let in the HTTP client at {}: {why}", peer.ip()),
+        };
         let stream: BoxStream = match &self.tls {
-            Some(tls) => Box::new(Encrypted::begin(tls.current(), stream, Arc::clone(&user))),
+            Some(tls) => {
+                Box::new(Encrypted::begin(tls.current(), stream, Arc::clone(&user), refused))
+            }
             None => stream,
         };
         if let Ok(slot) = Arc::clone(&self.slots).try_acquire_owned() {

@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use ottla_net::secure::ServerTls;
+use ottla_net::secure::entrance::refused_certificate;
 use ottla_net::transport::BoxStream;
 
 pub(super) enum Encrypted {
@@ -19,17 +20,20 @@ pub(super) enum Encrypted {
 }
 
 impl Encrypted {
-    /// Puts the user into `user` whose certificate the client shows, if it does.
+    /// Puts the user into `user` whose certificate the client shows, if it does. Tells `refused` why a certificate is not taken.
     pub(super) fn begin(
         tls: Arc<ServerTls>,
         stream: BoxStream,
         user: Arc<OnceLock<String>>,
+        refused: impl Fn(&str) + Send + Sync + 'static,
     ) -> Encrypted {
         let handshake = async move {
-            let guest = tls.accept(stream).await?;
+            let guest = tls.accept(stream).await.inspect_err(|error| {
+                refused_certificate(error).inspect(|why| refused(why));
+            })?;
             if let Some(subject) = guest.subject {
                 let name = tls.mapping_rules().name(&subject).map_err(|error| {
-                    tracing::info!("no user can be made of an HTTP client's certificate: {error}");
+                    refused(&format!("no user can be made of its certificate: {error}"));
                     io::Error::other(error.to_string())
                 })?;
                 user.get_or_init(|| name);

@@ -32,6 +32,7 @@ use ottla_config::HttpConfig;
 use ottla_net::HostPort;
 use ottla_net::secure::TlsError;
 use ottla_net::transport::{Listener, Network};
+use ottla_node::security::http_authenticator::HttpAuthenticator;
 use ottla_types::watch;
 
 /// The time that running responses get to finish when the node stops.
@@ -120,13 +121,14 @@ impl BoundHttp {
         let slots = connection_slots();
         let (mut listeners, mut tasks) = (Vec::new(), JoinSet::new());
         for Bound { listener, host, address } in self.listeners {
+            let accepts = Accepts::new(listener, Arc::clone(&slots), self.tls.clone());
             let http = Arc::new(HttpListener {
                 host,
                 address,
                 health: health.clone(),
                 routes: OnceLock::new(),
+                authenticator: Arc::clone(&accepts.authenticator),
             });
-            let accepts = Accepts::new(listener, Arc::clone(&slots), self.tls.clone());
             let serving = Arc::clone(&http).serve(accepts, stopping.subscribe());
             tasks.spawn_on(serving, &self.threads.handle);
             listeners.push(http);
@@ -154,6 +156,8 @@ struct HttpListener {
     /// The state to report while there are no routes yet.
     health: Health,
     routes: OnceLock<Router>,
+    /// Hears of refused certificates.
+    authenticator: Arc<OnceLock<Arc<HttpAuthenticator>>>,
 }
 
 impl HttpListener {
@@ -240,6 +244,9 @@ impl HttpServer {
         for http in &self.listeners {
             let names = Names::new((&http.host, http.address), node.own_hosts(), node.host_names());
             http.routes.get_or_init(|| router(Arc::clone(&node), names));
+            if let Some(authenticator) = &node.authenticator {
+                http.authenticator.get_or_init(|| Arc::clone(authenticator));
+            }
         }
     }
 

@@ -19,6 +19,7 @@ use crate::extract::Body;
 use crate::node::Node;
 use crate::oidc::cookies::{self, SECURE};
 use crate::rights::UserRights;
+use ottla_metadata::topic_name::AUDIT;
 use ottla_node::security::Rights;
 use ottla_node::security::http_authenticator::{HttpCredentials, SESSION};
 use ottla_security::acl::{Operation, ResourceType};
@@ -39,6 +40,8 @@ pub(super) struct SessionView {
     may_change_resources: bool,
     /// True if the user has Describe on the cluster.
     may_describe_cluster: bool,
+    /// True if the user has Read on `__ottla_audit`.
+    may_read_audit_log: bool,
 }
 
 /// Credentials: a username and password, or a bearer token.
@@ -67,6 +70,8 @@ pub(super) fn view(rights: Option<&Rights>) -> SessionView {
         may_change: rights.is_none_or(|rights| rights.sees_cluster(Operation::Alter)),
         may_change_resources: rights.is_none_or(may_change_resources),
         may_describe_cluster: rights.is_none_or(|rights| rights.sees_cluster(Operation::Describe)),
+        may_read_audit_log: rights
+            .is_none_or(|rights| rights.sees(Operation::Read, ResourceType::Topic, AUDIT)),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The settings of `__ottla_audit`. Its retention is a key of the brokers' files, which no client can set.
+//! The settings of `__ottla_audit`.
 
 /// Each is set, so that no default of the cluster removes events or keeps them out.
 pub const SETTINGS: [(&str, &str); 10] = [
@@ -12,15 +12,17 @@ pub const SETTINGS: [(&str, &str); 10] = [
     ("retention.bytes", "-1"),
     ("segment.bytes", "104857600"),
     ("segment.ms", "86400000"),
-    UNCLEAN_ELECTION,
+    ("unclean.leader.election.enable", "false"),
 ];
 
-/// The controller goes by the stored value of this one.
-pub const UNCLEAN_ELECTION: (&str, &str) = ("unclean.leader.election.enable", "false");
-
-/// What clients may set: the throttles of a reassignment, and the minimum that the controller goes by too.
+/// What clients may set freely: the throttles of a reassignment, and a minimum that loses nothing.
 pub const CHANGEABLE: [&str; 3] = [
     "follower.replication.throttled.replicas",
     "leader.replication.throttled.replicas",
     "min.insync.replicas",
 ];
+
+pub const RETENTION: &str = "retention.ms";
+
+/// 90 days.
+pub const DEFAULT_RETENTION_MS: i64 = 7_776_000_000;

@@ -12,9 +12,9 @@ use parking_lot::Mutex;
 use crate::controller_link::ControllerLink;
 use crate::reported_deletions::ReportedDeletions;
 use ottla_config::internal_replicas::{Brokers, InternalReplicas};
-use ottla_config::{AuditConfig, BrokerConfig, GroupsConfig, SharesConfig, TransactionsConfig};
-use ottla_controller::machine::{NewTopic, Reply};
-use ottla_metadata::{Image, remote_topic, topic_name};
+use ottla_config::{BrokerConfig, GroupsConfig, SharesConfig, TransactionsConfig};
+use ottla_controller::machine::{Command, NewTopic, Reply};
+use ottla_metadata::{Image, audit_topic, remote_topic, topic_name};
 use ottla_net::server::RequestContext;
 use ottla_protocol::ApiKey;
 use ottla_types::{ErrorCode, Monotonic, TopicName};
@@ -33,7 +33,7 @@ const STARTING: Duration = Duration::from_secs(10);
 pub struct AutoCreate {
     link: Arc<ControllerLink>,
     enabled: bool,
-    audit: AuditConfig,
+    audit_retention_ms: i64,
     groups: Arc<GroupsConfig>,
     shares: Arc<SharesConfig>,
     transactions: Arc<TransactionsConfig>,
@@ -58,7 +58,7 @@ impl AutoCreate {
             started_at: link.now(),
             link,
             enabled: config.auto_create_topics,
-            audit: config.audit.clone(),
+            audit_retention_ms: config.audit.retention_ms,
             groups: Arc::new(config.groups.clone()),
             shares: Arc::new(config.shares.clone()),
             transactions: Arc::new(config.transactions.clone()),
@@ -87,7 +87,10 @@ impl AutoCreate {
     /// Creates `topics`, and waits at most `wait` until this broker knows them. There is no result:
     /// a client that does not find its topic in the metadata asks again.
     pub async fn create(&self, topics: &[TopicName], context: &RequestContext, wait: Duration) {
-        let topics: Vec<&TopicName> = topics.iter().filter(|it| !self.is_refused(it)).collect();
+        let topics: Vec<&TopicName> = topics
+            .iter()
+            .filter(|it| it.as_str() != topic_name::AUDIT && !self.is_refused(it))
+            .collect();
         let claimed: Vec<TopicName> = {
             let mut under_way = self.under_way.lock();
             topics
@@ -106,6 +109,25 @@ impl AutoCreate {
             topics.iter().all(|topic| image.topic(topic).is_some() || self.is_refused(topic))
         };
         self.link.await_image(wait, all_there).await;
+    }
+
+    /// Creates `__ottla_audit`, which no client may ask for, and waits at most `wait` until this broker knows it.
+    ///
+    /// # Errors
+    /// A sentence that says what the cluster lacks for it.
+    pub async fn create_audit_topic(&self, wait: Duration) -> Result<(), String> {
+        if let Some(voter) = self.link.old_voter() {
+            return Err(format!(
+                "it is created once controller {voter} runs 0.4.0 or later, and so protects it"
+            ));
+        }
+        self.shortage(topic_name::AUDIT).map_or(Ok(()), Err)?;
+        let topics = vec![self.new_topic(&TopicName::new(topic_name::AUDIT))];
+        let command = Command::CreateTopics { topics, validate_only: false };
+        if self.link.submit_own(command, wait).await.is_ok() {
+            self.link.await_image(wait, |image| image.topic(topic_name::AUDIT).is_some()).await;
+        }
+        Ok(())
     }
 
     /// Says what to do if `topic` is an internal one for which there are too few brokers.
@@ -175,7 +197,6 @@ impl AutoCreate {
     /// Kafka's settings: only the newest record of a key matters. The history of groups is alike;
     /// other topics get the broker's defaults.
     fn new_topic(&self, topic: &TopicName) -> NewTopic {
-        let audit = self.audit.topic_configs(&BTreeMap::new());
         let (groups, transactions) = (&self.groups, &self.transactions);
         let mut configs = vec![("cleanup.policy", "compact".to_owned())];
         let factor = self.internal.factor(topic, self.brokers());
@@ -221,8 +242,8 @@ impl AutoCreate {
                 (partitions, replicas)
             }
             topic_name::AUDIT => {
-                // Stored too, for a rollback to Kafka or to an older release.
-                configs = audit.iter().map(|(key, value)| (key.as_str(), value.clone())).collect();
+                configs = audit_topic::SETTINGS.map(|(key, it)| (key, it.to_owned())).into();
+                configs.push((audit_topic::RETENTION, self.audit_retention_ms.to_string()));
                 (1, replicas)
             }
             topic_name::SCHEMAS => (1, replicas),

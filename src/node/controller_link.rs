@@ -8,6 +8,7 @@ use ottla_client::NEEDS_CONTROLLER;
 use ottla_controller::contact::LostContact;
 use ottla_controller::machine::{Command, ControllerRefusal, NewTopic, Reply};
 use ottla_controller::{Controller, QuorumChange, Submitter, await_image};
+use ottla_metadata::topic_name::AUDIT;
 use ottla_metadata::{Image, MetadataSource};
 use ottla_net::server::RequestContext;
 use ottla_protocol::ApiKey;
@@ -76,6 +77,13 @@ impl ControllerLink {
     ) -> Result<Reply, ErrorCode> {
         if let Err(refusal) = self.check_acls(context) {
             return Ok(Reply::Refused(refusal));
+        }
+        // A client could choose its replicas, or have it before all brokers protect it.
+        if matches!(&command, Command::CreateTopics { topics, .. } if topics.iter().any(|it| it.name == AUDIT))
+        {
+            let message =
+                format!("{AUDIT} is the audit log. The brokers create it with the first event.");
+            return Ok(Reply::Refused(ControllerRefusal::new(ErrorCode::PolicyViolation, message)));
         }
         let origin = Submitter {
             principal: context.principal.to_string(),
@@ -166,6 +174,11 @@ impl ControllerLink {
     ) -> Result<(), ControllerRefusal> {
         self.check_acls(context)?;
         self.controller.change_quorum(change, self.clock.monotonic().plus(wait)).await
+    }
+
+    /// A voter that is known to run 0.3.0 or earlier.
+    pub fn old_voter(&self) -> Option<NodeId> {
+        self.controller.old_voter(false)
     }
 
     /// The number of registered brokers that may get replicas. Some may be down at the moment.

@@ -21,8 +21,8 @@ def expect(application: Application, name: str, expected: set[str], unchecked: r
     """Fails unless clients see `expected`, but for the lines that match `unchecked`. Returns what they see."""
     found = application.view(name)
     differences = [("missing", line) for line in expected - found - MAY_GO] + [("new", line) for line in found - expected - MAY_COME]
-    # Kafka shows the history of groups, which Ottla keeps to itself.
-    differences = [(kind, line) for kind, line in differences if " __ottla_group_history " not in line]
+    # Kafka shows the history of groups and the audit log, which Ottla keeps to itself.
+    differences = [(kind, line) for kind, line in differences if not re.search(" __ottla_(group_history|audit) ", line)]
     # Kafka finds no record by time while a segment below the log's start has a later one.
     if any(line == "time trimmed-0 -1 -1" for _, line in differences):
         differences = [(kind, line) for kind, line in differences if not line.startswith("time trimmed-0 ")]

@@ -50,6 +50,7 @@ pub(super) async fn start_controller(
         directory: Arc::clone(&directories.metadata),
         decisions: machine::Options {
             num_partitions: config.num_partitions,
+            audit_retention_ms: config.audit.retention_ms,
             default_replication_factor: config.default_replication_factor,
             node_id: config.node_id,
             broker_defaults: config.inherited(),

@@ -35,10 +35,7 @@ pub(crate) struct ThisBroker {
 impl ReplicaHost for ThisBroker {
     fn topic_config(&self, image: &Image, topic: &Topic) -> TopicConfig {
         let broker = self.live.at(image);
-        let audit = (topic.name.as_str() == topic_name::AUDIT)
-            .then(|| broker.audit.topic_configs(&topic.configs));
-        let configs = audit.as_ref().unwrap_or(&topic.configs);
-        let config = TopicConfig::resolve(configs, &broker.topic_defaults);
+        let config = TopicConfig::resolve(&topic.configs, &broker.topic_defaults);
         TopicConfig {
             producer_id_expiration: broker.producer_id_expiration,
             frees_space: topic.is_remote_metadata(),

@@ -49,13 +49,13 @@ fn is_administrative(api: ApiKey) -> bool {
         || (!is_routine && verbs.iter().any(|verb| api.name().starts_with(verb)))
 }
 
-async fn connect(network: &dyn Network, client_id: &str) -> Arc<Connection> {
+pub(super) async fn connect(network: &dyn Network, client_id: &str) -> Arc<Connection> {
     let options = ClientOptions { client_id: client_id.to_owned(), ..ClientOptions::default() };
     Arc::new(Connection::connect(network, &HostPort::new("1", 9092), options).await.unwrap())
 }
 
 /// The network on which ada, as a node, acts for `user` at 10.0.0.7.
-fn network_of(node: &Node, user: &str) -> CallerNetwork {
+pub(super) fn network_of(node: &Node, user: &str) -> CallerNetwork {
     let requester = Requester::User { principal: user.into(), address: [10, 0, 0, 7].into() };
     let caller = Caller { requester: Some(requester), throttles: None };
     CallerNetwork { inner: network_of_ada(node, "secret"), caller }
@@ -112,14 +112,16 @@ async fn every_api_that_changes_something_has_an_event_with_its_outcome() {
     for ((api, version), ask) in &exchanges.0 {
         // Few enough that no flood begins.
         let is_between = [-1, 1].iter().all(|by| exchanges.0.contains_key(&(*api, version + by)));
-        if !is_between {
-            let (api, client) = (ApiKey::from_i16(*api).unwrap(), format!("{api}-{version}"));
+        let (api, client) = (ApiKey::from_i16(*api).unwrap(), format!("{api}-{version}"));
+        // Only some of its requests are an administrator's.
+        if !is_between && api != ApiKey::LeaveGroup {
             outcomes.push((api, ask(connect(&*ada, &client).await).await.unwrap(), client));
         }
     }
     let (events, mut wrong) = (events(&node).await, Vec::new());
     for (api, errors, client) in outcomes {
-        let found: Vec<_> = events.iter().filter(|it| it.actor.client == client).collect();
+        let requests = events.iter().filter(|it| it.category == Category::Request);
+        let found: Vec<_> = requests.filter(|it| it.actor.client == client).collect();
         let is_right = |event: &&AuditEvent| {
             let names = errors.iter().map(|code| ErrorCode::from_code(*code).unwrap().name());
             event.operation == api.name()
@@ -172,9 +174,10 @@ async fn every_denial_has_one_event_with_its_user() {
 async fn changes_that_succeed_name_their_resource() {
     let node = secured_node("").await;
     let ada = connect(&*network_of_ada(&node, "secret"), "").await;
-    prepare_for_requests(&ada).await;
+    prepare_for_requests(&*connect(&*network_of_ada(&node, "secret"), "set-up").await).await;
     let succeeded = successes::in_each_version(&ada).await;
-    let events = events(&node).await;
+    let mut events = events(&node).await;
+    events.retain(|it| it.actor.client != "set-up");
     let apis: BTreeSet<_> =
         succeeded.iter().filter_map(|(api, _)| ApiKey::from_i16(*api)).collect();
     for api in apis.into_iter().filter(|api| is_administrative(*api)) {
@@ -217,7 +220,24 @@ async fn failed_logins_and_first_uses_are_recorded_and_secrets_are_not() {
     ada.call(&metadata::MetadataRequest { topics: Some(vec![topic]), ..Default::default() })
         .await
         .unwrap();
+    let elect = elect_leaders::ElectLeadersRequest { topic_partitions: None, ..Default::default() };
+    let eve = connect(&network_of(&node, "User:eve"), "").await;
+    eve.call_at(0, &elect).await.unwrap();
+    for names in [&[AUDIT, own::GROUP_HISTORY][..], &[AUDIT]] {
+        let topic = |name: &&str| metadata::MetadataRequestTopic {
+            name: Some((*name).into()),
+            ..Default::default()
+        };
+        let topics = Some(names.iter().map(topic).collect());
+        eve.call(&metadata::MetadataRequest { topics, ..Default::default() }).await.unwrap();
+    }
     let events = events(&node).await;
+    assert_eq!(
+        events[3].result,
+        AuditResult::Denied,
+        "though that version's response cannot say so"
+    );
+    assert_eq!((&*events[4].resource, events[4].result), (AUDIT, AuditResult::Denied));
     assert!(!format!("{events:?}").contains("hunter2"));
     let found: Vec<_> = events
         .iter()
@@ -266,7 +286,9 @@ async fn super_user_can_neither_write_nor_shorten_nor_delete_the_audit_log() {
     assert_eq!(error_of(&ada, by_name, 5).await, PolicyViolation);
     assert_eq!(error_of(&ada, by_id, 6).await, PolicyViolation);
     for (key, value, expected) in [
-        ("retention.ms", "1", PolicyViolation),
+        ("retention.ms", "86399999", PolicyViolation),
+        ("retention.ms", "-1", ErrorCode::None),
+        ("retention.ms", "86400000", ErrorCode::None),
         ("retention.bytes", "1", PolicyViolation),
         ("cleanup.policy", "compact", PolicyViolation),
         ("unclean.leader.election.enable", "true", PolicyViolation),
@@ -312,6 +334,14 @@ async fn super_user_can_neither_write_nor_shorten_nor_delete_the_audit_log() {
         ..Default::default()
     };
     assert_eq!(error_of(&ada, enrol, 3).await, ErrorCode::UnknownTopicOrPartition);
+
+    let topics = vec![write_txn_markers::WritableTxnMarkerTopic {
+        name: AUDIT.into(),
+        partition_indexes: vec![0],
+    }];
+    let markers = vec![write_txn_markers::WritableTxnMarker { topics, ..Default::default() }];
+    let abort = write_txn_markers::WriteTxnMarkersRequest { markers };
+    assert_eq!(error_of(&ada, abort, 1).await, InvalidTopicException);
 
     // All on the cluster, but no node.
     let creations = vec![create_acls::AclCreation {

@@ -1,6 +1,7 @@
 //! - `world`: a fixed image, and a whole node in memory
 //! - `responses`: what handlers respond from an image
 //! - `coordinators`: waits for the coordinators of groups and transactions
+//! - `acl_bypasses`: requests that a guard could read otherwise than their handler
 //! - `audit`: every change, denial and failed login has its event, and nobody can change those
 //! - `bootstrap`: what a new cluster begins with, and when a node is ready
 //! - `configs`: changes of the configuration while a node runs
@@ -31,6 +32,7 @@
 //! - `scrubbing`: the verification of segments, at intervals and on demand
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
+mod acl_bypasses;
 mod audit;
 mod bootstrap;
 mod configs;

@@ -71,7 +71,10 @@ pub fn fill(table: &mut impl Table, topic_id: Uuid) {
     });
     table.row(Some(ErrorCode::GroupAuthorizationFailed), |_| offset_delete::OffsetDeleteRequest {
         group_id: "g".into(),
-        ..Default::default()
+        topics: vec![offset_delete::OffsetDeleteRequestTopic {
+            name: "t".into(),
+            partitions: vec![Default::default()],
+        }],
     });
     table.row(Some(ErrorCode::GroupAuthorizationFailed), |version| match version {
         ..4 => find_coordinator::FindCoordinatorRequest { key: "g".into(), ..Default::default() },
@@ -280,7 +283,13 @@ pub fn fill(table: &mut impl Table, topic_id: Uuid) {
         list_config_resources::ListConfigResourcesRequest::default()
     });
     table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
-        update_features::UpdateFeaturesRequest::default()
+        let (feature, max_version_level) = ("group.version".into(), 1);
+        let update =
+            update_features::FeatureUpdateKey { feature, max_version_level, ..Default::default() };
+        update_features::UpdateFeaturesRequest {
+            feature_updates: vec![update],
+            ..Default::default()
+        }
     });
     table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
         elect_leaders::ElectLeadersRequest {
@@ -295,7 +304,11 @@ pub fn fill(table: &mut impl Table, topic_id: Uuid) {
         list_partition_reassignments::ListPartitionReassignmentsRequest::default()
     });
     table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
-        alter_partition_reassignments::AlterPartitionReassignmentsRequest::default()
+        use alter_partition_reassignments::*;
+        let partitions =
+            vec![ReassignablePartition { partition_index: 0, replicas: Some(vec![1]) }];
+        let topics = vec![ReassignableTopic { name: "t".into(), partitions }];
+        AlterPartitionReassignmentsRequest { topics, ..Default::default() }
     });
     table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
         unregister_broker::UnregisterBrokerRequest::default()

@@ -70,6 +70,11 @@ fn findings(configs: &Configs) -> Vec<String> {
                 .to_owned(),
         );
     }
+    if value("ottla.audit.enable").eq_ignore_ascii_case("false") {
+        found.push(
+            "what is done through it stays out of the audit log: see ottla.audit.enable".to_owned(),
+        );
+    }
     if value("super.users").split(';').any(|user| user.trim() == ANONYMOUS) {
         let message = "unauthenticated clients may do everything: see super.users";
         found.push(message.to_owned());
@@ -115,6 +120,7 @@ mod tests {
             ("authorizer.class.name", "x"),
             ("allow.everyone.if.no.acl.found", "true"),
             ("super.users", "User:admin;User:ANONYMOUS"),
+            ("ottla.audit.enable", "false"),
             ("ottla.http.allow.anonymous", "true"),
             ("ottla.http.listeners", "http://0.0.0.0:8080,http://127.0.0.1:8081"),
         ]);
@@ -122,6 +128,7 @@ mod tests {
             "whoever reaches PLAINTEXT at :9092",
             "what passes B at :9093",
             "everybody may use resources that have no ACL",
+            "stays out of the audit log",
             "unauthenticated clients may do everything",
             "the console at 0.0.0.0:8080",
         ];

@@ -24,7 +24,7 @@ use describe::{Selection, Surroundings};
 pub use filter::TopicFilter;
 use ottla_client::admin::NewTopic;
 use ottla_client::{Cluster, ClusterOptions};
-use ottla_metadata::topic_name::is_internal;
+use ottla_metadata::topic_name::{AUDIT, is_internal};
 use ottla_types::{ErrorCode, TopicName};
 
 /// Runs the one action that the flags ask for.
@@ -163,6 +163,8 @@ async fn delete(cluster: &Cluster, args: &TopicsArgs) -> anyhow::Result<()> {
         .await?
         .iter()
         .map(|topic| topic.as_str().to_owned())
+        // It cannot be deleted, which is news only to those who name it.
+        .filter(|topic| topic != AUDIT || args.topic.as_deref().is_none_or(|named| named == AUDIT))
         .collect();
     if !topics.is_empty() {
         cluster.delete_topics(&topics).await?;

@@ -61,7 +61,8 @@ fn plan(
     let now = current(situation, resource);
     let next = altered_configs(resource, &now, change)?;
     if let ConfigResource::Topic(name) = resource {
-        audit_topic::check_configs(name, changed(&now, &next).map(|(key, _)| key))?;
+        let least_ms = situation.options.audit_retention_ms;
+        audit_topic::check_configs((name, &now), changed(&now, &next), least_ms)?;
     }
     validate(situation, resource, &now, &next)?;
     exists(situation, resource)?;

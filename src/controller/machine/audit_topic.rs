@@ -3,33 +3,46 @@
 use std::collections::BTreeMap;
 
 use crate::machine::ControllerRefusal;
-use ottla_metadata::audit_topic::{CHANGEABLE, UNCLEAN_ELECTION};
+use ottla_metadata::audit_topic::{CHANGEABLE, RETENTION, SETTINGS};
 use ottla_metadata::topic_name::AUDIT;
 use ottla_types::ErrorCode;
 
-/// Checks a topic that is to be created.
+/// Checks a topic that is to be created. Only a broker of 0.3.0 passes on a client's request for it.
 pub(super) fn check_new(
     name: &str,
     partitions: i64,
     configs: &BTreeMap<String, String>,
 ) -> Result<(), ControllerRefusal> {
-    let (key, value) = UNCLEAN_ELECTION;
-    let is_sound = partitions == 1 && configs.get(key).is_some_and(|set| set == value);
+    let is_set = |(key, value): &(&str, &str)| configs.get(*key).is_some_and(|set| set == value);
+    let is_sound =
+        partitions == 1 && SETTINGS.iter().all(is_set) && configs.contains_key(RETENTION);
     check(name, is_sound, "The brokers create it with the first event.")
 }
 
-/// Checks the keys that are to get other values.
+/// Checks the keys that are to get other values. The retention may always grow, and shrink only to `least_ms`: that
+/// is a key of the controller's file, which no client can set.
 pub(super) fn check_configs<'a>(
-    name: &str,
-    mut keys: impl Iterator<Item = &'a str>,
+    (name, now): (&str, &BTreeMap<String, String>),
+    mut changed: impl Iterator<Item = (&'a str, Option<&'a str>)>,
+    least_ms: i64,
 ) -> Result<(), ControllerRefusal> {
-    let why = "Its configuration cannot be changed. For its retention, set ottla.audit.retention.ms in the \
-               brokers' files.";
-    check(name, keys.all(|key| CHANGEABLE.contains(&key)), why)
+    let length = |ms: i64| u64::try_from(ms).unwrap_or(u64::MAX);
+    let read = |value: Option<&str>| value?.trim().parse().ok().map(length);
+    let least =
+        length(least_ms).min(read(now.get(RETENTION).map(String::as_str)).unwrap_or(u64::MAX));
+    let is_allowed = changed.all(|(key, value)| match key {
+        RETENTION => read(value).is_some_and(|ms| ms >= least),
+        _ => CHANGEABLE.contains(&key),
+    });
+    let why = format!(
+        "Only min.insync.replicas, throttles and {RETENTION} can be set. That cannot be shortened below \
+         ottla.audit.retention.ms in the controllers' files, which is {least_ms}."
+    );
+    check(name, is_allowed, &why)
 }
 
 pub(super) fn check_deletion(name: &str) -> Result<(), ControllerRefusal> {
-    check(name, false, "It cannot be deleted: its events expire after ottla.audit.retention.ms.")
+    check(name, false, "It cannot be deleted: its events expire by its retention.ms.")
 }
 
 fn check(name: &str, is_allowed: bool, why: &str) -> Result<(), ControllerRefusal> {

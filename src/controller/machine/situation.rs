@@ -40,6 +40,8 @@ pub struct Situation<'a> {
 pub struct Options {
     /// `num.partitions`
     pub num_partitions: i32,
+    /// `ottla.audit.retention.ms`
+    pub audit_retention_ms: i64,
     /// `default.replication.factor`
     pub default_replication_factor: i16,
     /// The `node.id` of the deciding controller.
@@ -57,6 +59,7 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             num_partitions: 1,
+            audit_retention_ms: ottla_metadata::audit_topic::DEFAULT_RETENTION_MS,
             default_replication_factor: 1,
             node_id: NodeId::NONE,
             broker_defaults: BTreeMap::new(),

@@ -41,7 +41,7 @@ use ottla_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use ottla_record::TransactionEnd;
 use ottla_types::{ErrorCode, Offset, ProducerIdAndEpoch, TopicPartition};
 
-pub use crate::group::request::{Client, GroupRequest};
+pub use crate::group::request::{Client, Describable, GroupRequest};
 
 /// A command to the group machine.
 #[derive(Debug, Clone)]

@@ -13,6 +13,7 @@ use ottla_protocol::messages::renew_delegation_token::RenewDelegationTokenReques
 use ottla_security::acl::{Operation, PatternType, Permission, ResourceType};
 use ottla_security::audit::Activity::{self, Create, Delete, Update};
 use ottla_security::sasl::Mechanism;
+use ottla_types::ErrorCode;
 
 const TOKEN: &str = "DelegationToken";
 /// What a filter leaves open.
@@ -165,21 +166,26 @@ impl Audited for CreateDelegationTokenRequest {
 
 impl Audited for RenewDelegationTokenRequest {
     fn record(&self, response: Option<&Self::Response>, recorder: &mut Recorder) {
-        let (id, details) =
-            (recorder.token(&self.hmac), format!("period_ms={}", self.renew_period_ms));
-        recorder.record((Update, "renew"), (TOKEN, &id), details, response.map(|it| it.error_code));
+        let code = response.map(|it| it.error_code);
+        record_token((Update, "renew"), (&self.hmac, self.renew_period_ms), code, recorder);
     }
 }
 
 impl Audited for ExpireDelegationTokenRequest {
     fn record(&self, response: Option<&Self::Response>, recorder: &mut Recorder) {
-        let (id, details) =
-            (recorder.token(&self.hmac), format!("period_ms={}", self.expiry_time_period_ms));
-        recorder.record(
-            (Delete, "expire"),
-            (TOKEN, &id),
-            details,
-            response.map(|it| it.error_code),
-        );
+        let code = response.map(|it| it.error_code);
+        record_token((Delete, "expire"), (&self.hmac, self.expiry_time_period_ms), code, recorder);
     }
+}
+
+fn record_token(
+    action: (Activity, &str),
+    (password, period_ms): (&[u8], i64),
+    code: Code,
+    recorder: &mut Recorder,
+) {
+    let id = recorder.token(password);
+    // Anybody may send a password of no token, and that changes nothing.
+    let code = code.or(id.is_empty().then_some(ErrorCode::DelegationTokenNotFound.code()));
+    recorder.record(action, (TOKEN, &id), format!("period_ms={period_ms}"), code);
 }

@@ -20,7 +20,7 @@ use ottla_record::BatchBuilder;
 use ottla_replication::Replicas;
 use ottla_security::acl::Operation::ClusterAction;
 use ottla_security::acl::ResourceType::Cluster;
-use ottla_types::{Clock, ErrorCode, Offset, TopicName, TopicPartition};
+use ottla_types::{Clock, ErrorCode, Offset, TopicPartition};
 
 /// The longest wait for the replicas.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -69,10 +69,8 @@ impl AppendAuditEvents {
             return Err(ControllerRefusal::new(ErrorCode::ClusterAuthorizationFailed, message));
         }
         if self.metadata.image().topic(AUDIT).is_none() {
-            self.auto_create.create(&[TopicName::new(AUDIT)], &call.context, CREATION_WAIT).await;
-            if let Some(shortage) = self.auto_create.shortage(AUDIT) {
-                return Err(ControllerRefusal::new(ErrorCode::InvalidReplicationFactor, shortage));
-            }
+            let created = self.auto_create.create_audit_topic(CREATION_WAIT).await;
+            created.map_err(|why| ControllerRefusal::new(ErrorCode::LeaderNotAvailable, why))?;
         }
         let partition = self.replicas.partition(&TopicPartition::new(AUDIT, 0))?;
         let (mut batch, now) = (BatchBuilder::new(Offset::ZERO), self.clock.wall());

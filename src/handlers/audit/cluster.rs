@@ -9,6 +9,10 @@ use ottla_protocol::messages::unregister_controller::UnregisterControllerRequest
 use ottla_protocol::own::alter_mirrors::{AlterMirrorsRequest, COMPARE, PROMOTE, START};
 use ottla_security::audit::Activity::{Create, Delete, Update};
 
+/// The progress of a promotion that has changed nothing, and of one that is done.
+const WAITING: i8 = 0;
+const PROMOTED: i8 = 3;
+
 /// Requests that name one node, and have one error code.
 macro_rules! of_node {
     ($($request:ident, $activity:ident $action:literal, $kind:literal $id:ident;)*) => {
@@ -35,17 +39,24 @@ impl Audited for AlterMirrorsRequest {
     }
 
     fn record(&self, response: Option<&Self::Response>, recorder: &mut Recorder) {
-        let action = match (self.action, self.is_forced) {
+        let progress = response.filter(|it| it.error_code == 0).map(|it| it.progress);
+        let (activity, action) = match (self.action, progress) {
             (START, _) => (Create, "start"),
-            (PROMOTE, false) => (Update, "promote"),
-            (PROMOTE, true) => (Update, "force the promotion of"),
-            (_, false) => (Delete, "stop"),
-            (_, true) => (Delete, "force the stop of"),
+            (PROMOTE, Some(WAITING)) => return,
+            (PROMOTE, Some(PROMOTED)) => (Update, "complete the promotion of"),
+            (PROMOTE, _) => (Update, "begin the promotion of"),
+            _ => (Delete, "stop"),
         };
+        let action = format!("{}{action}", if self.is_forced { "forcibly " } else { "" });
         // Tools repeat the request until the promotion is complete.
         recorder.is_routine = self.action == PROMOTE;
-        let topics = joined(self.topics.iter().map(|it| &**it));
-        let name = self.source.as_deref().filter(|_| self.action != PROMOTE).unwrap_or(&topics);
+        // Without topics a request is about all, and only its response names them.
+        let mut name = joined(response.iter().flat_map(|it| &it.topics).map(|it| &*it.name));
+        let source = response.map(|it| &*it.source_cluster_id).filter(|it| !it.is_empty());
+        let source = self.source.as_deref().or(source);
+        if name.is_empty() {
+            name = source.map_or_else(|| joined(self.topics.iter().map(|it| &**it)), str::to_owned);
+        }
         let lists = [
             ("topics", &self.topics),
             ("excluded topics", &self.excluded_topics),
@@ -55,9 +66,10 @@ impl Audited for AlterMirrorsRequest {
         let lists = lists.iter().filter(|(_, list)| !list.is_empty());
         let details =
             lists.map(|(title, list)| format!("{title} [{}]", joined(list.iter().map(|it| &**it))));
+        let details = source.map(|it| format!("source {it}")).into_iter().chain(details);
         recorder.record(
-            action,
-            ("Mirror", name),
+            (activity, &action),
+            ("Mirror", &name),
             joined(details),
             response.map(|it| it.error_code),
         );

@@ -24,7 +24,7 @@ impl Audited for DeleteGroupsRequest {
 /// A reset is a commit from outside the group. Consumers that assign their own partitions send the same.
 impl Audited for OffsetCommitRequest {
     fn is_change(&self) -> bool {
-        self.generation_id_or_member_epoch < 0
+        self.generation_id_or_member_epoch < 0 || self.mirror_version >= 0
     }
 
     fn record(&self, response: Option<&Self::Response>, recorder: &mut Recorder) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use uuid::Uuid;
 
@@ -31,6 +31,9 @@ pub(super) struct Recorder {
     /// True for changes that applications and nodes make all the time. Repeats of the former are counted
     /// together, and the latter are left out.
     pub is_routine: bool,
+    /// The first right that the client lacked.
+    denial: Arc<OnceLock<AuditEvent>>,
+    has_recorded_denial: bool,
     /// Of the last change that was queued.
     position: Option<u64>,
 }
@@ -52,7 +55,25 @@ impl Recorder {
             version,
             is_cluster_work,
             is_routine: false,
+            denial: Arc::default(),
+            has_recorded_denial: false,
             position: None,
+        }
+    }
+
+    /// Their denials are held back: the event of the change says more.
+    pub fn handler_rights(&self) -> Rights {
+        self.rights.holding_denial(Arc::clone(&self.denial))
+    }
+
+    pub fn was_denied(&self) -> bool {
+        self.denial.get().is_some()
+    }
+
+    /// For a request that names no resource, or a response that does not show its denial.
+    pub fn record_unnamed_denial(&self) {
+        if let Some(denial) = self.denial.get().filter(|_| !self.has_recorded_denial) {
+            self.log.record(denial.clone());
         }
     }
 
@@ -78,6 +99,7 @@ impl Recorder {
         if let Some(code) = code.and_then(ErrorCode::from_code) {
             event = event.ended_with(code);
         }
+        self.has_recorded_denial |= event.result == AuditResult::Denied;
         let position = match self.is_routine {
             true => self.log.record_routine(event),
             false => self.log.record(event),

@@ -40,10 +40,9 @@ pub(super) fn recording<R: Audited>(
         let Some(rights) = bounds.rights.take_if(is_change) else {
             return run(context, header, body, bounds);
         };
-        // The event of the change says that it was denied.
-        bounds.rights = Some(rights.unaudited());
         let recorder =
             Recorder::new(Arc::clone(&log), &context, rights, delegation.clone(), version);
+        bounds.rights = Some(recorder.handler_rights());
         let pending = Pending::<R> { body: Some(body.clone()), recorder, request: PhantomData };
         let handled = run(context, header, body, bounds);
         async move {
@@ -88,6 +87,7 @@ impl<R: Audited> Pending<R> {
             && let Some(request) = self.take_request()
         {
             request.record(Some(&response), &mut self.recorder);
+            self.recorder.record_unnamed_denial();
         }
         self.recorder.until_durable()
     }

@@ -136,6 +136,10 @@ impl Audited for AlterReplicaLogDirsRequest {
 
 impl Audited for ElectLeadersRequest {
     fn record(&self, response: Option<&Self::Response>, recorder: &mut Recorder) {
+        // Version 0 cannot say so for all partitions.
+        if recorder.was_denied() && self.topic_partitions.is_none() {
+            return;
+        }
         let action = match self.election_type {
             0 => (Update, "elect preferred leaders of"),
             _ => (Update, "elect unclean leaders of"),
@@ -148,7 +152,7 @@ impl Audited for ElectLeadersRequest {
         let topics: Vec<(&str, Vec<i32>)> = match &self.topic_partitions {
             Some(topics) => topics.iter().map(|it| (&*it.topic, it.partitions.clone())).collect(),
             None => {
-                let code = response.map(|it| it.error_code);
+                let code = response.filter(|_| recorder.version > 0).map(|it| it.error_code);
                 recorder.record(action, ("Cluster", Acl::CLUSTER), String::new(), code);
                 let indexes = elected()
                     .map(|it| it.partition_result.iter().map(|it| it.partition_id).collect());
@@ -173,16 +177,13 @@ impl Audited for WriteTxnMarkersRequest {
         });
         let codes = Codes::new(0, results);
         for marker in &self.markers {
-            let action = match marker.transaction_result {
-                true => "commit a transaction in",
-                false => "abort a transaction in",
-            };
+            let verb = if marker.transaction_result { "commit" } else { "abort" };
+            let action = format!("{verb} a transaction of producer {} in", marker.producer_id);
             for topic in &marker.topics {
                 let partitions =
                     topic.partition_indexes.iter().map(|index| (*index, String::new()));
-                let (partitions, code) = codes.of_partitions(&topic.name, partitions);
-                let details = format!("producer {}, {partitions}", marker.producer_id);
-                recorder.record((Update, action), (TOPIC, &topic.name), details, code);
+                let (details, code) = codes.of_partitions(&topic.name, partitions);
+                recorder.record((Update, &action), (TOPIC, &topic.name), details, code);
             }
         }
     }

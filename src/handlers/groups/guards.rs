@@ -1,7 +1,7 @@
 //! The rights that requests about groups and their offsets need.
 
 use crate::guards::{
-    GROUP_DENIED, Guarded, Needs, TOPIC_DENIED, Verdict, may_use, take_out, whole,
+    GROUP_DENIED, Guarded, Needs, TOPIC_DENIED, Verdict, may_use, take_out, topic_refusal, whole,
 };
 use crate::operations::NOT_REQUESTED;
 use ottla_node::security::Rights;
@@ -67,12 +67,17 @@ impl Guarded for OffsetCommitRequest {
     const NEEDS: Needs = &[MEMBER[0], &[(Read, Topic)]];
 
     fn guard(&mut self, _: i16, rights: &Rights) -> Verdict<Self::Response> {
-        let is_member = rights.group(Read, &self.group_id);
+        // A mirror's commit needs no member, and keeps older ones out.
+        let is_member = rights.group(Read, &self.group_id)
+            && (self.mirror_version < 0 || rights.cluster(ClusterAction));
         let denied = take_out(&mut self.topics, |topic| {
             is_member && may_use(rights, Read, &topic.name, topic.topic_id)
         });
-        let error_code = if is_member { TOPIC_DENIED } else { GROUP_DENIED };
-        let refusals = denied.map(move |topic| {
+        let refusals = denied.map(|topic| {
+            let error_code = match is_member {
+                true => topic_refusal(rights, &topic.name, topic.topic_id).code(),
+                false => GROUP_DENIED,
+            };
             let partitions = topic.partitions.iter().map(|it| OffsetCommitResponsePartition {
                 partition_index: it.partition_index,
                 error_code,
@@ -80,7 +85,11 @@ impl Guarded for OffsetCommitRequest {
             let partitions = partitions.collect();
             OffsetCommitResponseTopic { name: topic.name, topic_id: topic.topic_id, partitions }
         });
-        Verdict::adding(refusals, |response: &mut Self::Response| &mut response.topics)
+        let topics: Vec<_> = refusals.collect();
+        if !is_member {
+            return Verdict::Refuse(Self::Response { topics, ..Default::default() });
+        }
+        Verdict::adding(topics.into_iter(), |response: &mut Self::Response| &mut response.topics)
             .at_once_if(self.topics.is_empty())
     }
 }
@@ -128,6 +137,10 @@ impl Guarded for FindCoordinatorRequest {
                 port: -1,
                 ..Default::default()
             });
+        }
+        // The handler would take the empty key of older versions.
+        if self.coordinator_keys.is_empty() {
+            return Verdict::Refuse(FindCoordinatorResponse::default());
         }
         let denied = take_out(&mut self.coordinator_keys, |key| may(key));
         let refusals = denied.map(move |key| Coordinator {

@@ -1,6 +1,6 @@
 //! Finds the client behind a request to a group's coordinator, and the topics that it names.
 
-use ottla_coordinator::group::command::Client;
+use ottla_coordinator::group::command::{Client, Describable};
 use ottla_coordinator::group_coordinator::GroupCaller;
 use ottla_metadata::{Image, Topic};
 use ottla_net::server::RequestContext;
@@ -10,7 +10,11 @@ use ottla_types::{ErrorCode, TopicId};
 pub(crate) fn caller(context: &RequestContext, version: i16) -> GroupCaller {
     let id = context.client_id.as_deref().unwrap_or_default();
     let host = format!("/{}", context.peer.ip());
-    GroupCaller { client: Client { id: id.into(), host: host.into() }, version }
+    GroupCaller {
+        client: Client { id: id.into(), host: host.into() },
+        version,
+        describable: Describable::default(),
+    }
 }
 
 /// Returns the topic with that id or, if the id is zero, with that name.

@@ -1,6 +1,8 @@
 //! The rights that OffsetFetch needs, whose form has changed most over its versions.
 
-use crate::guards::{GROUP_DENIED, Guarded, Needs, TOPIC_DENIED, Verdict, may_use, take_out};
+use crate::guards::{
+    GROUP_DENIED, Guarded, Needs, TOPIC_DENIED, Verdict, may_use, take_out, topic_refusal,
+};
 use ottla_node::security::Rights;
 use ottla_protocol::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
@@ -62,14 +64,16 @@ fn many(request: &mut OffsetFetchRequest, rights: &Rights) -> Verdict<OffsetFetc
     Verdict::amend(move |response: &mut OffsetFetchResponse| {
         for group in &mut response.groups {
             group.topics.retain(|topic| {
-                let name = match topic.topic_id.is_nil() {
+                let name = match topic.topic_id.is_nil() || !topic.name.is_empty() {
                     true => Some(&*topic.name),
                     false => rights.topic_name(topic.topic_id).map(|name| &**name),
                 };
-                name.is_none_or(|name| rights.sees(Describe, Topic, name))
+                name.is_some_and(|name| rights.sees(Describe, Topic, name))
             });
             let of_group = denied.iter().filter(|(id, _)| **id == *group.group_id);
-            group.topics.extend(of_group.flat_map(|(_, topics)| topics).map(refused_of_many));
+            group.topics.extend(
+                of_group.flat_map(|(_, topics)| topics).map(|it| refused_of_many(it, &rights)),
+            );
         }
         response.groups.extend(denied_groups.map(|group| OffsetFetchResponseGroup {
             group_id: group.group_id,
@@ -93,13 +97,14 @@ fn refused(topic: &mut OffsetFetchRequestTopic, error_code: i16) -> OffsetFetchR
     }
 }
 
-fn refused_of_many(topic: &OffsetFetchRequestTopics) -> OffsetFetchResponseTopics {
+fn refused_of_many(topic: &OffsetFetchRequestTopics, rights: &Rights) -> OffsetFetchResponseTopics {
+    let error_code = topic_refusal(rights, &topic.name, topic.topic_id).code();
     let partition = |index: &i32| OffsetFetchResponsePartitions {
         partition_index: *index,
         committed_offset: -1,
         committed_leader_epoch: -1,
         metadata: Some("".into()),
-        error_code: TOPIC_DENIED,
+        error_code,
     };
     OffsetFetchResponseTopics {
         name: topic.name.clone(),

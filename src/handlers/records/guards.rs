@@ -1,7 +1,8 @@
 //! The rights that requests for records and their offsets need.
 
 use crate::guards::{
-    Guarded, Needs, TOPIC_DENIED, TRANSACTION_DENIED, Verdict, may_use, take_out, whole,
+    Guarded, Needs, TOPIC_DENIED, TRANSACTION_DENIED, Verdict, may_use, take_out, topic_refusal,
+    whole,
 };
 use ottla_node::security::Rights;
 use ottla_protocol::messages::delete_records::{
@@ -18,6 +19,7 @@ use ottla_protocol::messages::produce::{
     PartitionProduceResponse, ProduceRequest, TopicProduceResponse,
 };
 use ottla_protocol::own::search_records::SearchRecordsRequest;
+use ottla_record::BatchHeader;
 use ottla_security::acl::Operation::{ClusterAction, Delete, Describe, Read, Write};
 use ottla_security::acl::ResourceType::{Cluster, Topic, TransactionalId};
 
@@ -26,7 +28,11 @@ impl Guarded for ProduceRequest {
 
     fn guard(&mut self, _: i16, rights: &Rights) -> Verdict<Self::Response> {
         let transaction = self.transactional_id.as_ref();
-        let may_transact = transaction.is_none_or(|id| rights.transaction(Write, id));
+        let may_transact = match transaction {
+            Some(id) => rights.transaction(Write, id),
+            // The log goes by the batch, and would add it to its producer's open transaction.
+            None => !has_transactional_batch(self),
+        };
         let denied = take_out(&mut self.topic_data, |topic| {
             may_transact && may_use(rights, Write, &topic.name, topic.topic_id)
         });
@@ -35,8 +41,11 @@ impl Guarded for ProduceRequest {
                 "a client without acknowledgements may not write there".to_owned(),
             );
         }
-        let error_code = if may_transact { TOPIC_DENIED } else { TRANSACTION_DENIED };
-        let refusals = denied.map(move |topic| {
+        let refusals = denied.map(|topic| {
+            let error_code = match may_transact {
+                true => topic_refusal(rights, &topic.name, topic.topic_id).code(),
+                false => TRANSACTION_DENIED,
+            };
             let partitions =
                 topic.partition_data.iter().map(|partition| PartitionProduceResponse {
                     index: partition.index,
@@ -47,8 +56,16 @@ impl Guarded for ProduceRequest {
             let partition_responses = partitions.collect();
             TopicProduceResponse { name: topic.name, topic_id: topic.topic_id, partition_responses }
         });
-        Verdict::adding(refusals, |response| &mut response.responses)
+        Verdict::adding(refusals.collect::<Vec<_>>().into_iter(), |response| {
+            &mut response.responses
+        })
     }
+}
+
+fn has_transactional_batch(request: &ProduceRequest) -> bool {
+    let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
+    let mut headers = partitions.filter_map(|it| BatchHeader::parse(it.records.as_ref()?).ok());
+    headers.any(|header| header.is_transactional())
 }
 
 impl Guarded for FetchRequest {

@@ -15,6 +15,7 @@ use ottla_protocol::messages::describe_topic_partitions::{
     Cursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
     DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
+use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::{ErrorCode, NodeId, PartitionId, TopicName};
 
 /// No answer holds more partitions (`max.request.partition.size.limit`).
@@ -38,6 +39,12 @@ impl Handler for DescribeTopicPartitions {
             true => image.topics.keys().filter(|name| !is_unlisted(name)).cloned().collect(),
             false => request.topics.iter().map(|topic| TopicName::new(&topic.name)).collect(),
         };
+        // Here and not in the guard: the cursor names the next topic.
+        names.retain(|name| {
+            call.rights
+                .as_ref()
+                .is_none_or(|it| it.sees(Operation::Describe, ResourceType::Topic, name))
+        });
         names.sort();
         names.dedup();
         names.retain(|name| from.as_ref().is_none_or(|from| name >= from));

@@ -3,8 +3,11 @@
 use uuid::Uuid;
 
 use super::{elect_leaders, mutation_quota};
-use crate::guards::{Guarded, Needs, TOPIC_DENIED, Verdict, may_use, take_out, whole};
+use crate::guards::{
+    Guarded, Needs, TOPIC_DENIED, Verdict, may_use, take_out, topic_refusal, whole,
+};
 use crate::operations::NOT_REQUESTED;
+use ottla_metadata::topic_name::{AUDIT, GROUP_HISTORY};
 use ottla_node::security::Rights;
 use ottla_node::security::limits::Charge;
 use ottla_protocol::codec::Str;
@@ -56,7 +59,16 @@ impl Guarded for MetadataRequest {
         if !asks_for_all {
             let may_create = version < 4 || self.allow_auto_topic_creation;
             if let Some(topics) = &mut self.topics {
-                denied = take_out(topics, |topic| may_ask(rights, topic, may_create)).collect();
+                // So Ottla's tools list all topics, which is no attempt on the audit log.
+                let is_listing =
+                    topics.iter().map(|it| it.name.as_deref()).eq([AUDIT, GROUP_HISTORY].map(Some));
+                let is_shown = |topic: &MetadataRequestTopic| {
+                    !is_listing
+                        || rights.sees(Describe, Topic, topic.name.as_deref().unwrap_or_default())
+                };
+                denied =
+                    take_out(topics, |topic| is_shown(topic) && may_ask(rights, topic, may_create))
+                        .collect();
             }
         }
         let is_rest_empty = self.topics.as_ref().is_some_and(Vec::is_empty) && version == 0;
@@ -77,7 +89,7 @@ impl Guarded for MetadataRequest {
             if response.cluster_authorized_operations != NOT_REQUESTED {
                 response.cluster_authorized_operations = rights.cluster_operations();
             }
-            response.topics.extend(denied.into_iter().map(refused));
+            response.topics.extend(denied.into_iter().map(|it| refused(it, &rights)));
         })
     }
 }
@@ -88,7 +100,7 @@ fn may_ask(rights: &Rights, topic: &MetadataRequestTopic, may_create: bool) -> b
     if !may_use(rights, Describe, &name, topic.topic_id) {
         return false;
     }
-    let creates = may_create && topic.topic_id.is_nil() && !rights.has_topic(&name);
+    let creates = may_create && !name.is_empty() && !rights.has_topic(&name);
     !creates || may_create_topic(rights, &name)
 }
 
@@ -97,9 +109,10 @@ pub(crate) fn may_create_topic(rights: &Rights, name: &str) -> bool {
 }
 
 /// The names of topics that are asked for by their ids are not revealed.
-fn refused(topic: MetadataRequestTopic) -> MetadataResponseTopic {
+fn refused(topic: MetadataRequestTopic, rights: &Rights) -> MetadataResponseTopic {
+    let name = topic.name.as_deref().unwrap_or_default();
     MetadataResponseTopic {
-        error_code: TOPIC_DENIED,
+        error_code: topic_refusal(rights, name, topic.topic_id).code(),
         name: topic.name.filter(|_| topic.topic_id.is_nil()),
         topic_id: topic.topic_id,
         ..Default::default()
@@ -129,7 +142,6 @@ impl Guarded for DescribeTopicPartitionsRequest {
             let name = |topic: &DescribeTopicPartitionsResponseTopic| {
                 topic.name.as_deref().unwrap_or_default().to_owned()
             };
-            response.topics.retain(|topic| rights.sees(Describe, Topic, &name(topic)));
             for topic in &mut response.topics {
                 topic.topic_authorized_operations = rights.operations(Topic, &name(topic));
             }
@@ -193,7 +205,7 @@ impl Guarded for DeleteTopicsRequest {
         if version < 6 {
             let denied = take_out(&mut self.topic_names, |name| rights.topic(Delete, name));
             let denied = denied.map(|name| (Some(name), Uuid::nil()));
-            return refuse_to_delete(denied.collect());
+            return refuse_to_delete(denied.collect(), rights);
         }
         let denied = take_out(&mut self.topics, |topic| {
             let name = topic.name.clone().unwrap_or_default();
@@ -208,7 +220,7 @@ impl Guarded for DeleteTopicsRequest {
             });
             (name, id)
         });
-        refuse_to_delete(denied.collect())
+        refuse_to_delete(denied.collect(), rights)
     }
 
     fn spend(&mut self, version: i16, charge: &Charge) -> Verdict<Self::Response> {
@@ -216,12 +228,18 @@ impl Guarded for DeleteTopicsRequest {
     }
 }
 
-fn refuse_to_delete(denied: Vec<(Option<Str>, Uuid)>) -> Verdict<DeleteTopicsResponse> {
-    let refusals = denied.into_iter().map(|(name, topic_id)| DeletableTopicResult {
-        name,
-        topic_id,
-        error_code: TOPIC_DENIED,
-        error_message: Some(ErrorCode::TopicAuthorizationFailed.message().into()),
+fn refuse_to_delete(
+    denied: Vec<(Option<Str>, Uuid)>,
+    rights: &Rights,
+) -> Verdict<DeleteTopicsResponse> {
+    let refusals = denied.into_iter().map(|(name, topic_id)| {
+        let code = topic_refusal(rights, name.as_deref().unwrap_or_default(), topic_id);
+        DeletableTopicResult {
+            name,
+            topic_id,
+            error_code: code.code(),
+            error_message: Some(code.message().into()),
+        }
     });
-    Verdict::adding(refusals, |response| &mut response.responses)
+    Verdict::adding(refusals.collect::<Vec<_>>().into_iter(), |response| &mut response.responses)
 }

@@ -2,7 +2,7 @@
 
 use crate::guards::{
     CLUSTER_DENIED, Guarded, Needs, Right, TOPIC_DENIED, TRANSACTION_DENIED, Verdict, may_use,
-    take_out, whole,
+    take_out, topic_refusal, whole,
 };
 use ottla_node::security::Rights;
 use ottla_protocol::messages::add_offsets_to_txn::{
@@ -22,7 +22,8 @@ use ottla_protocol::messages::end_txn::EndTxnRequest;
 use ottla_protocol::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use ottla_protocol::messages::list_transactions::ListTransactionsRequest;
 use ottla_protocol::messages::txn_offset_commit::{
-    TxnOffsetCommitRequest, TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
+    TxnOffsetCommitRequest, TxnOffsetCommitResponse, TxnOffsetCommitResponsePartition,
+    TxnOffsetCommitResponseTopic,
 };
 use ottla_protocol::messages::write_txn_markers::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopic,
@@ -82,7 +83,7 @@ impl Guarded for AddPartitionsToTxnRequest {
         let may_transact = rights.transaction(Write, &self.v3_and_below_transactional_id);
         let may = |name: &str| may_transact && rights.topic(Write, name);
         let topics = &mut self.v3_and_below_topics;
-        if topics.iter().all(|topic| may(&topic.name)) {
+        if may_transact && topics.iter().all(|topic| may(&topic.name)) {
             return Verdict::Pass;
         }
         // As in Kafka, none is added then.
@@ -135,8 +136,9 @@ impl Guarded for TxnOffsetCommitRequest {
         let denied = take_out(&mut self.topics, |topic| {
             whole.is_none() && may_use(rights, Read, &topic.name, topic.topic_id)
         });
-        let error_code = whole.unwrap_or(TOPIC_DENIED);
-        let refusals = denied.map(move |topic| {
+        let refusals = denied.map(|topic| {
+            let error_code =
+                whole.unwrap_or_else(|| topic_refusal(rights, &topic.name, topic.topic_id).code());
             let partitions = topic.partitions.iter().map(|it| TxnOffsetCommitResponsePartition {
                 partition_index: it.partition_index,
                 error_code,
@@ -144,7 +146,15 @@ impl Guarded for TxnOffsetCommitRequest {
             let partitions = partitions.collect();
             TxnOffsetCommitResponseTopic { name: topic.name, topic_id: topic.topic_id, partitions }
         });
-        Verdict::adding(refusals, |response: &mut Self::Response| &mut response.topics)
+        let refusals: Vec<_> = refusals.collect();
+        // Without topics the handler would still act on the transaction.
+        if whole.is_some() {
+            return Verdict::Refuse(TxnOffsetCommitResponse {
+                topics: refusals,
+                ..Default::default()
+            });
+        }
+        Verdict::adding(refusals.into_iter(), |response: &mut Self::Response| &mut response.topics)
             .at_once_if(self.topics.is_empty())
     }
 }

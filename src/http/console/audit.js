@@ -15,10 +15,13 @@ const ENOUGH = 50;
 /** The pause in typing after which the node is asked: a filter may read the whole log. */
 const TYPING_MS = 400;
 
-const titled = (text) => h('span', { title: text }, text);
+/** A name must not turn the direction of the text behind it. */
+const plain = (text) => text.replace(/[\u0080-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069]/g,
+  (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
+const titled = (text) => h('span', { title: plain(text) }, plain(text));
 const what = (event) => [
   event.action, event.resource_type && ` ${event.resource_type} ${JSON.stringify(event.resource)}`,
-  event.count > 1 && ` (${count(event.count)} ×)`, event.details && `: ${event.details}`,
+  event.ocsf.status_code && ` ${event.ocsf.status_code}`, event.count > 1 && ` (${count(event.count)} ×)`, event.details && `: ${event.details}`,
 ].filter(Boolean).join('');
 
 export function audit(actions, query, signal) {
@@ -34,11 +37,11 @@ export function audit(actions, query, signal) {
     label: 'Audit log', signal, key: (event) => event.uid, open: details,
     empty: () => last?.before === null && nothing(last.enabled, Object.values(filter()).some(Boolean)),
     columns: [
-      { name: 'Time', width: '13em', cell: (event) => time(event.at_ms) },
-      { name: 'Result', width: '7em', cell: (event) => badge(event.result, RESULTS[event.result] ?? 'bad') },
-      { name: 'User', width: '14%', cell: (event) => titled(event.principal) },
-      { name: 'Address', width: '9em', class: 'wide', cell: (event) => titled(event.address ?? '') },
-      { name: 'Operation', width: '14%', class: 'roomy', cell: (event) => titled(event.operation) },
+      { name: 'Time', width: '12.5em', cell: (event) => time(event.at_ms) },
+      { name: 'Result', width: '7em', class: 'roomy', cell: (event) => badge(event.result, RESULTS[event.result] ?? 'bad') },
+      { name: 'User', width: '14%', class: 'roomy', cell: (event) => titled(event.principal) },
+      { name: 'Address', width: '9em', class: 'widest', cell: (event) => titled(event.address ?? '') },
+      { name: 'Operation', width: '14%', class: 'wide', cell: (event) => titled(event.operation) },
       { name: 'What', cell: (event) => titled(what(event)) },
     ],
   });
@@ -53,7 +56,8 @@ export function audit(actions, query, signal) {
     draw(status, 'Reading…');
     try {
       do {
-        const page = await get(['audit'], { ...filter(), before: last?.before }, mine);
+        const { until, ...texts } = filter();
+        const page = await get(['audit'], { ...texts, until_ms: until && Date.parse(until), before: last?.before }, mine);
         if (mine.aborted) return;
         last = page;
         page.events.forEach((event) => events.set(event.uid, event));
@@ -78,6 +82,7 @@ export function audit(actions, query, signal) {
   const inputs = Object.entries(TEXTS).map(([name, label]) => [name, search(label, { value: query[name] ?? '', oninput: () => changed(TYPING_MS) })]);
   const results = [['', 'Every result'], ...Object.keys(RESULTS).map((name) => [name, name])];
   inputs.push(['result', select(results, query.result, { 'aria-label': 'Result', onchange: () => changed(0) })]);
+  inputs.push(['until', h('input', { type: 'datetime-local', title: 'Until', 'aria-label': 'Until', value: query.until ?? '', onchange: () => changed(0) })]);
   const filter = () => Object.fromEntries(inputs.map(([name, input]) => [name, input.value.trim() || null]));
 
   draw(actions, h('button', { type: 'button', onclick: () => read() }, 'Refresh'));
@@ -86,7 +91,9 @@ export function audit(actions, query, signal) {
 }
 
 function details(event) {
-  ask({ title: 'Audit event', wide: true, fields: [h('p.facts', null, event.sentence), h('pre', null, JSON.stringify(event.ocsf, null, 2))] });
+  // With the focus on its button, a long dialog would open at its end.
+  const sentence = h('p.facts', { tabindex: -1, autofocus: true }, event.sentence);
+  ask({ title: 'Audit event', wide: true, fields: [sentence, h('pre', null, plain(JSON.stringify(event.ocsf, null, 2)))] });
 }
 
 function nothing(isEnabled, isFiltered) {

@@ -3,10 +3,11 @@
 import { get, remove } from './api.js';
 
 /** `user` is null where nobody signs in, and undefined until the node has said so. */
-export const me = { user: undefined, may_change: true, may_change_resources: true, may_describe_cluster: true };
+export const me = { user: undefined, may_change: true, may_change_resources: true, may_describe_cluster: true, may_read_audit_log: true };
 
 /** False for the pages about the whole cluster, if the user may not describe it. */
-export const mayOpen = (section) => me.may_describe_cluster || !['cluster', 'mirrors', 'security', 'timeline'].includes(section);
+export const mayOpen = (section) => me.may_describe_cluster || (section === 'security' && me.may_read_audit_log)
+  || !['cluster', 'mirrors', 'security', 'timeline'].includes(section);
 
 /** Asks the node who this is. False if it wants to know first. */
 export async function isKnown() {

@@ -104,7 +104,8 @@ async fn no_get_route_shows_a_name_that_is_denied() {
     let cluster = (Operation::Describe, ResourceType::Cluster, Acl::CLUSTER);
     served.with_user("ada", &[cluster]).await;
     served.with_user("ada", &KINDS.map(|kind| (Operation::All, kind, Acl::ANY))).await;
-    for name in ["hush", "hush-queue", "dlq.hush"] {
+    // Who may read the audit log reads every name in it.
+    for name in ["hush", "hush-queue", "dlq.hush", "__ottla_audit"] {
         let denied = KINDS.map(|kind| (Operation::All, kind, name));
         served.with_acls("ada", Permission::Deny, &denied).await;
     }
@@ -237,6 +238,14 @@ async fn describe_on_the_cluster_shows_no_topic_and_describe_on_a_topic_no_confi
 async fn stream_has_no_timeline_without_describe_on_the_cluster() {
     let served = with_root().await;
     served.with_user("ada", &[(Operation::All, ResourceType::Topic, Acl::ANY)]).await;
+    // It would count as a topic, from some moment on.
+    served
+        .with_acls(
+            "ada",
+            Permission::Deny,
+            &[(Operation::All, ResourceType::Topic, "__ottla_audit")],
+        )
+        .await;
     let mut events = Open::begin(&served, "ada", "GET /api/v1/events", "").await;
     events.until("event: cluster").await;
     for (name, count) in [("a", r#""topics":1,"#), ("b", r#""topics":2,"#)] {

@@ -75,6 +75,13 @@ pub enum EntranceRefusal {
     Silent,
 }
 
+/// Says why, if a TLS handshake has failed for the client's certificate.
+pub fn refused_certificate(error: &io::Error) -> Option<String> {
+    use rustls::Error::{InvalidCertificate, NoCertificatesPresented};
+    let cause = error.get_ref()?.downcast_ref::<rustls::Error>()?;
+    matches!(cause, InvalidCertificate(_) | NoCertificatesPresented).then(|| explain(error))
+}
+
 fn explain(error: &io::Error) -> String {
     let cause = error.get_ref().and_then(|error| error.downcast_ref::<rustls::Error>());
     match cause {

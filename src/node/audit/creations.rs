@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use super::{AuditLog, actor_of};
 use ottla_controller::machine::{NewTopic, Reply};
 use ottla_metadata::topic_name::{self, SCHEMAS};
+use ottla_net::requester::Requester;
 use ottla_net::server::RequestContext;
 use ottla_protocol::ApiKey;
-use ottla_security::audit::{Activity, AuditEvent};
+use ottla_security::audit::{Activity, Actor, AuditEvent};
 use ottla_types::ErrorCode;
 
 /// Creations under way. If their client leaves, they are recorded without an outcome.
@@ -25,8 +26,10 @@ impl<'a> Creations<'a> {
         context: &RequestContext,
     ) -> Self {
         let names = topics.iter().map(|it| it.name.clone());
+        let is_forwarded = matches!(context.requester.get(), Some(Requester::User { .. }));
+        let via = if is_forwarded { "a node" } else { "" };
         let event = AuditEvent {
-            actor: actor_of(context),
+            actor: Actor { via: via.to_owned(), ..actor_of(context) },
             operation: api.name().to_owned(),
             activity: Activity::Create,
             action: "create".to_owned(),

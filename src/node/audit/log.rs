@@ -1,6 +1,5 @@
 //! Takes this node's audit events, and keeps them until the topic has them.
 
-use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -65,7 +64,7 @@ impl AuditLog {
         parts: AuditParts,
         seams: &Seams,
     ) -> Result<Option<Arc<AuditLog>>, String> {
-        let spool = Spool::new(Arc::clone(&seams.disk), &parts.directory);
+        let mut spool = Spool::new(Arc::clone(&seams.disk), &parts.directory);
         let found = spool.read().map_err(|error| {
             format!(
                 "cannot read {}: {error}; it has audit events, so let the node's user read it",
@@ -73,14 +72,19 @@ impl AuditLog {
             )
         })?;
         if !is_enabled {
-            if let Some((_, events)) = found {
-                warn_if_failed(&spool, spool.write(SpoolState::Off, &events));
+            if let Some(((_, since), events)) = found {
+                tracing::warn!(
+                    "the audit log is off on this node: see ottla.audit.enable and authorizer.class.name"
+                );
+                let since = since.unwrap_or_else(|| seams.clock.wall());
+                let events: Vec<_> = events.into_iter().map(|(_, stored)| stored).collect();
+                spool.replace((SpoolState::Off, since), &events, 0..0);
             }
             return Ok(None);
         }
-        let (ended, events) = found.unwrap_or((SpoolState::Closed, Vec::new()));
+        let ((ended, since), events) = found.unwrap_or(((SpoolState::Closed, None), Vec::new()));
         let mut state = State::default();
-        events.into_iter().for_each(|event| state.queue.push(event));
+        events.into_iter().for_each(|(event, stored)| state.queue.push(&event, stored));
         let log = AuditLog {
             node_id: parts.node_id,
             run: seams.random.unique_bits(),
@@ -103,7 +107,10 @@ impl AuditLog {
         };
         if let Some(why) = why {
             let gap = AuditEvent::gap(format!("node {} {why}", log.node_id));
-            log.push(&mut log.state.lock(), AuditEvent { at: log.clock.wall(), ..gap });
+            log.push(
+                &mut log.state.lock(),
+                AuditEvent { at: log.clock.wall(), repeats: since.map(|it| (0, it)), ..gap },
+            );
         }
         log.save();
         Ok(Some(Arc::new(log)))
@@ -145,7 +152,8 @@ impl AuditLog {
         let (node_id, position) = (self.node_id, state.queue.span().end);
         let uid = format!("{node_id}-{:016x}-{position}", self.run);
         let cluster_id = self.metadata.image().cluster_id.as_deref().unwrap_or_default().to_owned();
-        state.queue.push(Stored { uid, node_id, cluster_id, event }.encode().into());
+        let stored = Stored { uid, node_id, cluster_id, event };
+        state.queue.push(&stored.event, stored.encode().into());
         self.queued.send_replace(state.queue.span());
         position
     }
@@ -164,7 +172,7 @@ impl AuditLog {
     }
 
     pub(super) fn oldest(&self, most_bytes: usize) -> Vec<Arc<str>> {
-        self.state.lock().queue.first(most_bytes)
+        self.state.lock().queue.read(0, most_bytes)
     }
 
     /// Forgets the oldest events, which the topic has committed.
@@ -177,14 +185,14 @@ impl AuditLog {
 
     /// Writes counts and gaps when they are due, and keeps the file current. Runs until the node stops.
     pub async fn keep(self: Arc<Self>) {
-        // Not empty, since the file may have events of the last run.
-        let (mut awaited, mut saved) = (self.awaited.subscribe(), 0..u64::MAX);
+        let (mut awaited, mut saved) = (self.awaited.subscribe(), None);
         loop {
             awaited.borrow_and_update();
             let span = self.push_counts(false);
-            let is_same = span == saved || (span.is_empty() && saved.is_empty());
-            if !is_same {
-                saved = self.save_off_thread().await.unwrap_or(saved);
+            let is_same =
+                |saved: &Range<u64>| span == *saved || (span.is_empty() && saved.is_empty());
+            if !saved.as_ref().is_some_and(is_same) {
+                saved = self.save_off_thread().await;
             }
             let _ = timeout(TICK, awaited.changed()).await;
         }
@@ -220,20 +228,28 @@ impl AuditLog {
 
     async fn save_off_thread(self: &Arc<Self>) -> Option<Range<u64>> {
         let log = Arc::clone(self);
-        offload(&*self.offload, move || log.save()).await.ok()
+        offload(&*self.offload, move || log.save()).await.ok()?
     }
 
-    /// Returns the positions that it has written, or tried to.
-    fn save(&self) -> Range<u64> {
-        let spool = self.spool.lock();
-        let (events, span, is_closed) = {
-            let state = self.state.lock();
-            (state.queue.first(usize::MAX), state.queue.span(), state.is_closed)
-        };
-        let state = if is_closed { SpoolState::Closed } else { SpoolState::Open };
-        warn_if_failed(&spool, spool.write(state, &events));
+    /// Returns the positions that the file has; none if the disk has refused them.
+    fn save(&self) -> Option<Range<u64>> {
+        let mut spool = self.spool.lock();
+        let state = self.state.lock();
+        let (span, is_closed) = (state.queue.span(), state.is_closed);
+        // While the topic is away the queue only grows, and may get large.
+        let kept = spool.span.clone().filter(|saved| saved.start == span.start && !is_closed);
+        let events = state.queue.read(kept.as_ref().map_or(0, |it| it.end), usize::MAX);
+        drop(state);
+        match kept {
+            Some(_) if events.is_empty() => {}
+            Some(_) => spool.append(&events, span.clone()),
+            None if is_closed => {
+                spool.replace((SpoolState::Closed, self.clock.wall()), &events, span.clone())
+            }
+            None => spool.replace((SpoolState::Open, self.clock.wall()), &events, span.clone()),
+        }
         raise(&self.settled, span.end);
-        span
+        spool.span.clone()
     }
 }
 
@@ -245,15 +261,6 @@ fn raise(position: &watch::Sender<u64>, to: u64) {
 fn log_change(event: &AuditEvent) {
     if event.result.may_have_changed() {
         tracing::info!("audit: {event}");
-    }
-}
-
-fn warn_if_failed(spool: &Spool, written: io::Result<()>) {
-    if let Err(error) = written {
-        let path = spool.path.display();
-        tracing::warn!(
-            "cannot write {path}: {error}; unsent audit events would not outlast this process"
-        );
     }
 }
 
@@ -304,7 +311,7 @@ mod tests {
                 assert!(before.elapsed().is_zero(), "it waits for no tick");
             }
             let found = queued(&open(&disk.crash(seed), true).unwrap());
-            assert_eq!(found, ["1 a", "1 b", "1 node 1 did not stop i"]);
+            assert_eq!(found, ["1 a", "1 b", "0 node 1 did not stop i"]);
         }
     }
 
@@ -321,10 +328,10 @@ mod tests {
 
         let (off, damaged) = (disk.copy(), disk.copy());
         assert!(open(&off, false).is_none());
-        assert_eq!(queued(&open(&off, true).unwrap()), ["4 a", "1 node 1 has run withou"]);
+        assert_eq!(queued(&open(&off, true).unwrap()), ["4 a", "0 node 1 has run withou"]);
         let text = [disk.read(SPOOL.as_ref()).unwrap(), b"{\"cut".to_vec()].concat();
         damaged.write_atomic(SPOOL.as_ref(), &text).unwrap();
-        assert_eq!(queued(&open(&damaged, true).unwrap()), ["4 a", "1 node 1 found its file"]);
+        assert_eq!(queued(&open(&damaged, true).unwrap()), ["4 a", "0 node 1 found its file"]);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 
 use std::fmt;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -13,7 +13,7 @@ use crate::security::Notices;
 use crate::security::refusals::{Refusals, Refused};
 use ottla_config::BrokerConfig;
 use ottla_config::security::{AccessConfig, principal_of};
-use ottla_metadata::topic_name::is_unlisted;
+use ottla_metadata::topic_name::GROUP_HISTORY;
 use ottla_metadata::{Access, Image, MetadataSource};
 use ottla_net::server::RequestContext;
 use ottla_security::acl::{
@@ -99,8 +99,8 @@ impl Authority {
             image,
             is_authenticated: None,
             is_signed_in: None,
-            origin: Origin::default(),
-            is_audited: true,
+            origin: None,
+            held_denial: None,
         }
     }
 
@@ -151,9 +151,9 @@ pub struct Rights {
     image: Arc<Image>,
     is_authenticated: Option<Condition>,
     is_signed_in: Option<Condition>,
-    origin: Origin,
-    /// False if the caller records the refusals.
-    is_audited: bool,
+    origin: Option<Arc<Origin>>,
+    /// If set, it takes the first denial, and the audit log gets none.
+    held_denial: Option<Arc<OnceLock<AuditEvent>>>,
 }
 
 type Condition = Arc<dyn Fn() -> bool + Send + Sync>;
@@ -188,20 +188,20 @@ impl Rights {
     #[must_use]
     pub fn for_request(mut self, origin: impl FnOnce() -> Origin) -> Rights {
         if self.authority.audit.is_some() {
-            self.origin = origin();
+            self.origin = Some(Arc::new(origin()));
         }
         self
     }
 
-    /// The same rights, for a caller that puts their refusals into the audit log itself.
+    /// The same rights, for a caller that puts their denials into the audit log itself. It finds the first in `held`.
     #[must_use]
-    pub fn unaudited(&self) -> Rights {
-        Rights { is_audited: false, ..self.clone() }
+    pub fn holding_denial(&self, held: Arc<OnceLock<AuditEvent>>) -> Rights {
+        Rights { held_denial: Some(held), ..self.clone() }
     }
 
     /// An event that says who asks, and no more.
     pub fn audit_event(&self) -> AuditEvent {
-        let Origin { operation, client, via } = self.origin.clone();
+        let Origin { operation, client, via } = self.origin.as_deref().cloned().unwrap_or_default();
         let principal = self.principal.to_string();
         let actor = Actor { principal, address: Some(self.address), client, via };
         AuditEvent { actor, operation: operation.into_owned(), ..AuditEvent::default() }
@@ -235,10 +235,14 @@ impl Rights {
     /// True if the client may do it. A refusal is logged.
     pub fn may(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         let may = self.sees(operation, resource_type, name);
-        // Ottla's own tools ask for the unlisted topics whenever they list topics.
-        if !may && !(operation == Operation::Describe && is_unlisted(name)) {
-            if let Some(audit) = self.authority.audit.as_ref().filter(|_| self.is_audited) {
-                audit.record(self.denial(operation, resource_type, name));
+        // Ottla's own tools ask for that topic whenever they list topics.
+        let is_listing = || operation == Operation::Describe && name == GROUP_HISTORY;
+        if !may && !is_listing() {
+            let denial = || self.denial(operation, resource_type, name);
+            if let Some(held) = &self.held_denial {
+                held.get_or_init(denial);
+            } else if let Some(audit) = &self.authority.audit {
+                audit.record(denial());
             }
             let refused = Refused {
                 principal: Arc::clone(&self.principal),

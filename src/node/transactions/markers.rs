@@ -75,6 +75,9 @@ impl Markers {
         if topic_partition.topic.as_str() == topic_name::CONSUMER_OFFSETS {
             return self.end_in_groups(topic_partition.partition, end).await;
         }
+        if topic_partition.topic.as_str() == topic_name::AUDIT {
+            return Err(ErrorCode::InvalidTopicException);
+        }
         let partition = self.replicas.partition(&topic_partition)?;
         let written = partition.end_transaction(&end, self.clock.wall());
         let written = written.map_err(|error| error.code)?;

@@ -123,6 +123,7 @@ pub struct AuditEvent {
     pub details: String,
     pub at: TimestampMs,
     /// None for a single event. Else how many it stands for, and the time of the first. The rest is the last one's.
+    /// A gap of unknown size stands for 0.
     pub repeats: Option<(u64, TimestampMs)>,
 }
 
@@ -205,9 +206,14 @@ impl fmt::Display for AuditEvent {
         if !self.error.is_empty() {
             write!(f, ": {}", printable(&self.error))?;
         }
-        if let Some((count @ 2.., first)) = self.repeats {
-            let noun = if self.category == Category::Gap { "events" } else { "times" };
-            write!(f, ", {count} {noun} since {} {} UTC", first.date(), first.time_of_day())?;
+        if let Some((count, first)) = self.repeats {
+            let since = format!("since {} {} UTC", first.date(), first.time_of_day());
+            match (count, self.category) {
+                (0, _) => write!(f, " {since}")?,
+                (_, Category::Gap) => write!(f, ", {count} missing {since}")?,
+                (1, _) => {}
+                _ => write!(f, ", {count} times {since}")?,
+            }
         }
         if !self.details.is_empty() {
             write!(f, "; {}", printable(&self.details))?;

@@ -8,20 +8,28 @@ use std::time::Duration;
 use super::event::{Actor, AuditEvent, Category, clip};
 use ottla_types::Monotonic;
 
+/// A person repeats a change a few times, and an application all day. So that many repeats are written at once.
+const FREE_CHANGES: u8 = 9;
 const FIRST_PAUSE: Duration = Duration::from_secs(10);
 /// Also the time after which an event that has not come again is forgotten.
 const LONGEST_PAUSE: Duration = Duration::from_secs(15 * 60);
-/// The most different events of one source, and of all. Clients choose the names, so the rest lose theirs.
-const MAX_OF_SOURCE: usize = 100;
-const MAX_OF_ALL: usize = 5_000;
+/// The most different events of one source, and in one table. Clients choose the names, so the rest lose theirs.
+const MAX_FAILURES_OF_SOURCE: usize = 100;
+const MAX_CHANGES_OF_SOURCE: usize = 1_000;
+const MAX_NAMED: usize = 3_000;
+/// Beyond this they lose their source too.
+const MAX_WITH_SOURCE: usize = 4_000;
 const MAX_KEPT_DETAILS_BYTES: usize = 2 << 10;
 const OTHERS: &str = "(others)";
 
-/// A client's failures cannot crowd out its changes, nor anybody else's events.
-type Source = (Option<IpAddr>, String, bool);
+type Source = (Option<IpAddr>, String);
+
+/// Failed logins, other failures and changes have a table each, so that none crowds out the next.
+#[derive(Default)]
+pub struct Floods([Table; 3]);
 
 #[derive(Default)]
-pub struct Floods {
+struct Table {
     /// By the event without its details and its time.
     floods: BTreeMap<AuditEvent, Flood>,
     of_source: BTreeMap<Source, usize>,
@@ -30,6 +38,8 @@ pub struct Floods {
 struct Flood {
     written_at: Monotonic,
     pause: Duration,
+    /// The repeats that are still written one by one.
+    free: u8,
     /// What has come since.
     counted: Option<AuditEvent>,
 }
@@ -37,12 +47,40 @@ struct Flood {
 impl Floods {
     /// Returns the event if it is to be written now.
     pub fn admit(&mut self, event: AuditEvent, now: Monotonic) -> Option<AuditEvent> {
+        let [logins, failures, changes] = &mut self.0;
+        match event.category {
+            Category::Login => logins.admit(event, now),
+            _ if event.result.may_have_changed() => changes.admit(event, now),
+            _ => failures.admit(event, now),
+        }
+    }
+
+    /// Returns the counts whose pause is over.
+    pub fn take_due(&mut self, now: Monotonic) -> Vec<AuditEvent> {
+        self.0.iter_mut().flat_map(|table| table.take_due(now)).collect()
+    }
+
+    /// Returns all counts, for a node that stops.
+    pub fn take_all(&mut self) -> Vec<AuditEvent> {
+        let floods = self.0.iter_mut().flat_map(|table| table.floods.values_mut());
+        floods.filter_map(|flood| flood.counted.take()).collect()
+    }
+}
+
+impl Table {
+    fn admit(&mut self, event: AuditEvent, now: Monotonic) -> Option<AuditEvent> {
         let key = self.key(&event);
         let Some(flood) = self.floods.get_mut(&key) else {
             *self.of_source.entry(source(&key)).or_default() += 1;
-            self.floods.insert(key, Flood { written_at: now, pause: FIRST_PAUSE, counted: None });
+            let free = if event.result.may_have_changed() { FREE_CHANGES } else { 0 };
+            self.floods
+                .insert(key, Flood { written_at: now, pause: FIRST_PAUSE, free, counted: None });
             return Some(event);
         };
+        if flood.free > 0 {
+            (flood.free, flood.written_at) = (flood.free - 1, now);
+            return Some(event);
+        }
         let earlier = flood.counted.take().and_then(|it| it.repeats);
         let (count, first) = earlier.unwrap_or((0, event.at));
         let mut details = event.details;
@@ -52,8 +90,7 @@ impl Floods {
         flood.take_due(now)
     }
 
-    /// Returns the counts whose pause is over.
-    pub fn take_due(&mut self, now: Monotonic) -> Vec<AuditEvent> {
+    fn take_due(&mut self, now: Monotonic) -> Vec<AuditEvent> {
         let due = self.floods.values_mut().filter_map(|flood| flood.take_due(now)).collect();
         self.floods.retain(|key, flood| {
             let is_kept = now.since(flood.written_at) < LONGEST_PAUSE;
@@ -66,19 +103,18 @@ impl Floods {
         due
     }
 
-    /// Returns all counts, for a node that stops.
-    pub fn take_all(&mut self) -> Vec<AuditEvent> {
-        self.floods.values_mut().filter_map(|flood| flood.counted.take()).collect()
-    }
-
     fn key(&self, event: &AuditEvent) -> AuditEvent {
         let key = AuditEvent { details: String::new(), at: Default::default(), ..event.clone() };
-        let has_room = self.floods.len() < MAX_OF_ALL;
+        let most = if key.result.may_have_changed() {
+            MAX_CHANGES_OF_SOURCE
+        } else {
+            MAX_FAILURES_OF_SOURCE
+        };
         let of_source = self.of_source.get(&source(&key)).copied().unwrap_or(0);
-        if self.floods.contains_key(&key) || (has_room && of_source < MAX_OF_SOURCE) {
+        if self.floods.contains_key(&key) || (self.floods.len() < MAX_NAMED && of_source < most) {
             return key;
         }
-        let (address, principal, _) = source(&key);
+        let (address, principal) = source(&key);
         let others = AuditEvent {
             category: key.category,
             actor: Actor { principal, address, ..Actor::default() },
@@ -87,7 +123,7 @@ impl Floods {
             result: key.result,
             ..AuditEvent::default()
         };
-        if has_room || self.floods.contains_key(&others) {
+        if self.floods.len() < MAX_WITH_SOURCE || self.floods.contains_key(&others) {
             return others;
         }
         // OCSF requires a user and an address.
@@ -99,7 +135,7 @@ impl Floods {
 fn source(event: &AuditEvent) -> Source {
     // Whoever fails to log in may claim any name.
     let principal = if event.category == Category::Login { "" } else { &event.actor.principal };
-    (event.actor.address, principal.to_owned(), event.result.may_have_changed())
+    (event.actor.address, principal.to_owned())
 }
 
 impl Flood {
@@ -140,7 +176,14 @@ mod tests {
         assert_eq!(found, [("0", 1), ("10", 10), ("30", 20), ("70", 40), ("99", 29)]);
         assert_eq!(written[2].repeats, Some((20, TimestampMs(11))));
         floods.take_due(at(150 + 900));
-        assert!(floods.floods.is_empty() && floods.of_source.is_empty());
+        assert!(floods.0.iter().all(|it| it.floods.is_empty() && it.of_source.is_empty()));
+    }
+
+    #[test]
+    fn first_ten_of_a_repeated_change_are_written_one_by_one() {
+        let mut floods = Floods::default();
+        assert_eq!((0..50).filter_map(|_| floods.admit(deletion("ada", "t"), at(0))).count(), 10);
+        assert_eq!(floods.take_due(at(10))[0].count(), 40);
     }
 
     #[test]
@@ -152,7 +195,7 @@ mod tests {
             assert_eq!(floods.admit(other.clone(), at(0)), Some(other));
         }
         written.extend(floods.take_all());
-        assert_eq!(written.len(), MAX_OF_SOURCE + 2);
+        assert_eq!(written.len(), MAX_FAILURES_OF_SOURCE + 2);
         assert_eq!(written.iter().map(AuditEvent::count).sum::<u64>(), 20_000);
     }
 
@@ -164,7 +207,11 @@ mod tests {
             let event = AuditEvent::failed_login(Some("root"), actor, "PLAIN", "wrong");
             written.extend(floods.admit(event, at(0)));
         }
-        assert_eq!(floods.floods.len(), MAX_OF_ALL + 1);
+        assert_eq!(floods.0[0].floods.len(), MAX_WITH_SOURCE + 1);
+        for named in ["a", "b"].into_iter().flat_map(|it| [denied("bob", it), deletion("bob", it)])
+        {
+            assert_eq!(floods.admit(named.clone(), at(0)), Some(named));
+        }
         written.extend(floods.take_all());
         assert_eq!(written.iter().map(AuditEvent::count).sum::<u64>(), 20_000);
     }

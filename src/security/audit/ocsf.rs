@@ -65,7 +65,7 @@ impl Stored {
             "severity_id": severity_id, "severity": severity,
             "status_id": status_id, "status": status,
             "status_code": event.error, "status_detail": event.details,
-            "count": count, "start_time": first.map(|it| it.0), "end_time": first.map(|_| event.at.0),
+            "count": count.filter(|it| *it > 0), "start_time": first.map(|it| it.0), "end_time": first.map(|_| event.at.0),
             "src_endpoint": {"ip": actor.address},
             "metadata": {
                 "version": OCSF_VERSION, "uid": self.uid, "tenant_uid": self.cluster_id,
@@ -81,10 +81,8 @@ impl Stored {
                     "authorizations": [{"decision": decision}],
                 });
                 json["api"] = json!({"operation": event.operation});
-                json["resources"] = json!([{"type": event.resource_type, "name": event.resource}]);
             }
             Category::Login => {
-                json["user"] = json!({"name": actor.principal});
                 json["actor"] = json!({"app_name": actor.client});
                 json["service"] = json!({"name": "Ottla"});
                 json["auth_protocol_id"] = OTHER.into();
@@ -95,8 +93,11 @@ impl Stored {
         remove_empty(&mut json);
         // OCSF requires these, and a client may have left them empty.
         match event.category {
-            Category::Request => json["resources"][0]["name"] = event.resource.as_str().into(),
-            Category::Login => json["user"]["name"] = actor.principal.as_str().into(),
+            Category::Request if event.resource_type.is_empty() => {}
+            Category::Request => {
+                json["resources"] = json!([{"type": event.resource_type, "name": event.resource}]);
+            }
+            Category::Login => json["user"] = json!({"name": actor.principal}),
             Category::Gap => {}
         }
         json.to_string()
@@ -136,7 +137,8 @@ impl Stored {
             error: text("/status_code"),
             details: text("/status_detail"),
             at: TimestampMs(number("/time")?),
-            repeats: json["count"].as_u64().zip(number("/start_time").map(TimestampMs)),
+            repeats: number("/start_time")
+                .map(|it| (json["count"].as_u64().unwrap_or(0), TimestampMs(it))),
         };
         let node_id = NodeId(number("/unmapped/node_id")?.try_into().ok()?);
         let (uid, cluster_id) = (text("/metadata/uid"), text("/metadata/tenant_uid"));
@@ -176,6 +178,11 @@ mod tests {
             deletion("ada", "t").ended_with(ErrorCode::PolicyViolation),
             deletion("ada", "t").ended_with(ErrorCode::RequestTimedOut),
             AuditEvent::failed_login(Some("eve"), deletion("", "").actor, "PLAIN", "wrong"),
+            AuditEvent::default(),
+            AuditEvent {
+                repeats: Some((0, TimestampMs(3))),
+                ..AuditEvent::gap("crash".to_owned())
+            },
             AuditEvent::failed_login(None, Actor::default(), "TLS", "no certificate"),
             AuditEvent { repeats: Some((7, TimestampMs(3))), ..AuditEvent::gap("full".to_owned()) },
         ] {

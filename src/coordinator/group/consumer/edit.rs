@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::group::assignor::Partitions;
 use crate::group::classic::ClassicGroup;
+use crate::group::command::Describable;
 use crate::group::command::Effect;
 use crate::group::consumer::history::Pending;
 use crate::group::consumer::member::{Current, Member, MemberState, Metadata};
@@ -34,6 +35,8 @@ pub(super) struct Edit<'a> {
     pub now: Now,
     /// The metadata version at which a topic was last created or deleted.
     pub names_version: u64,
+    /// What expressions may match. Only a heartbeat has it, so nothing else matches them.
+    pub describable: Option<Describable>,
     pub records: Vec<GroupRecord>,
     pub effects: Vec<Effect>,
     /// The former classic group, if it was one. Members with parked requests there have to join
@@ -51,6 +54,7 @@ impl<'a> Edit<'a> {
             config: draft.config(),
             now: draft.now,
             names_version: draft.machine.names_version,
+            describable: None,
             records: Vec::new(),
             effects: Vec::new(),
             upgraded_from: None,

@@ -48,6 +48,7 @@ fn beat(
     let body = &request.body;
     let joins = body.member_epoch == JOIN_EPOCH;
     let mut edit = open(draft, &body.group_id, joins)?;
+    edit.describable = Some(request.describable.clone());
     refuse_if_full(&edit, &body.member_id)?;
     let id = match body.member_id.as_str() {
         "" => MemberId::from(uuid_to_base64(request.fresh).as_str()),

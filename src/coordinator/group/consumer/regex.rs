@@ -60,7 +60,7 @@ pub(super) fn drop_unused(edit: &mut Edit<'_>, regex: &str) {
 /// Matches all expressions again if topics were created or deleted, or if the last match is long
 /// ago. Returns true if a result has changed.
 pub(super) fn refresh(edit: &mut Edit<'_>) -> bool {
-    if edit.group.regexes.is_empty() {
+    if edit.group.regexes.is_empty() || edit.describable.is_none() {
         return false;
     }
     let now = edit.now.monotonic;
@@ -84,7 +84,9 @@ pub(super) fn refresh(edit: &mut Edit<'_>) -> bool {
 
 /// Records the topics that an expression matches. Returns false if they are known already.
 fn resolve(edit: &mut Edit<'_>, regex: &str, compiled: &Regex) -> bool {
-    let topics = matching(compiled, edit.image);
+    let mut topics = matching(compiled, edit.image);
+    // As in Kafka, by the ACLs of the member whose heartbeat it is.
+    topics.retain(|topic| edit.describable.as_ref().is_some_and(|it| it.contains(topic)));
     let known = edit.group.regexes.get(regex);
     if known.is_some_and(|known| known.topics.iter().map(|name| &**name).eq(topics.iter().copied()))
     {

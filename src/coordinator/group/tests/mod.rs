@@ -126,6 +126,7 @@ impl Bench {
         let request_id = RequestId(self.last_request_id);
         self.parked.insert(request_id);
         self.run(command(GroupRequest {
+            describable: Default::default(),
             request_id,
             client: Client { id: Arc::from(client), host: Arc::from("/127.0.0.1") },
             version,

@@ -8,7 +8,6 @@ use ottla_config::security::keys::KEYS as SECURITY_KEYS;
 use ottla_config::{BalanceMode, BrokerConfig, LiveConfig};
 use ottla_metadata::features::ELIGIBLE_LEADER_REPLICAS;
 use ottla_metadata::group_config::GroupConfigKey;
-use ottla_metadata::topic_name::AUDIT;
 use ottla_metadata::{
     ConfigMap, ConfigResource, Image, MetadataSource, client_metrics_config, group_config,
 };
@@ -112,11 +111,7 @@ impl ConfigView {
     /// Returns a topic's configuration; `None` if there is no such topic.
     pub fn topic(&self, name: &str) -> Option<Vec<DescribedConfig>> {
         let image = self.metadata.image();
-        let stored = &image.topic(name)?.configs;
-        Some(match name {
-            AUDIT => self.topic_with(&self.live.started_with().audit.topic_configs(stored).into()),
-            _ => self.topic_with(stored),
-        })
+        image.topic(name).map(|topic| self.topic_with(&topic.configs))
     }
 
     /// Returns the values that are set for a topic itself; `None` if there is no such topic.

@@ -69,7 +69,10 @@ impl Handler for Fetch {
     async fn handle(self: Arc<Self>, call: Call<FetchRequest>) -> Outcome<FetchResponse> {
         let Call { context, version, request, rights } = call;
         let replica = replica(&request, version);
-        context.is_follower.store(replica.is_some(), Ordering::Relaxed);
+        let is_broker =
+            || rights.as_ref().is_none_or(|it| it.sees_cluster(Operation::ClusterAction));
+        let is_replica = replica.is_some() && is_broker();
+        context.is_follower.store(is_replica, Ordering::Relaxed);
         let (wanted, unknown) = self.wanted(&request, version);
         let session_epoch = if version >= 7 { request.session_epoch } else { session::FINAL_EPOCH };
         // A session must not begin or go on without a partition that the client believes to be in
@@ -82,7 +85,8 @@ impl Handler for Fetch {
         let session_request = SessionRequest {
             session_id: if version >= 7 { request.session_id } else { session::NO_SESSION },
             epoch,
-            is_replica: replica.is_some(),
+            owner: Arc::clone(&context.principal),
+            is_replica,
             wanted,
             forgotten: self.forgotten(&request, version),
         };
@@ -110,7 +114,8 @@ impl Handler for Fetch {
             isolation: isolation(request.isolation_level),
             // Before version 11 a consumer cannot name its rack, and reads from leaders only.
             client_rack: (version >= 11).then(|| Arc::from(&*request.rack_id)),
-            every_batch: request.cluster_id.is_some(),
+            // It marks a repair, for which the cleaner waits.
+            every_batch: request.cluster_id.is_some() && is_broker(),
             partitions: wanted
                 .iter()
                 .zip(&may)

@@ -66,6 +66,7 @@ struct SessionPartition {
 struct Session {
     epoch: i32,
     last_used: Monotonic,
+    owner: Arc<str>,
     is_replica: bool,
     /// The partitions to serve, in their order. One that had records goes to the end.
     order: BTreeMap<u64, TopicPartition>,
@@ -107,6 +108,8 @@ pub(crate) struct SessionRequest {
     pub session_id: i32,
     /// Counts the session's requests, or [`INITIAL_EPOCH`] or [`FINAL_EPOCH`].
     pub epoch: i32,
+    /// The principal. Ids are easy to guess, and a session names its topics.
+    pub owner: Arc<str>,
     /// True if a replica asks: its session is not evicted for a consumer's.
     pub is_replica: bool,
     /// New or changed partitions.
@@ -158,8 +161,11 @@ impl Sessions {
         session_request: SessionRequest,
         now: Monotonic,
     ) -> Result<Entered, ErrorCode> {
+        let is_own = |session: &Session| session.owner == session_request.owner;
         if session_request.epoch == INITIAL_EPOCH || session_request.epoch == FINAL_EPOCH {
-            self.sessions.remove(&session_request.session_id);
+            if self.sessions.get(&session_request.session_id).is_some_and(is_own) {
+                self.sessions.remove(&session_request.session_id);
+            }
             let opened = if session_request.epoch == FINAL_EPOCH {
                 None
             } else {
@@ -170,7 +176,8 @@ impl Sessions {
             return Ok(Entered { context, wanted: session_request.wanted, idle });
         }
         let session = self.sessions.get_mut(&session_request.session_id);
-        let session = session.filter(|session| session.is_replica == session_request.is_replica);
+        let session = session
+            .filter(|session| is_own(session) && session.is_replica == session_request.is_replica);
         let session = session.ok_or(ErrorCode::FetchSessionIdNotFound)?;
         if session.epoch != session_request.epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
@@ -245,6 +252,7 @@ impl Sessions {
         let mut session = Session {
             epoch: next_epoch(INITIAL_EPOCH),
             last_used: now,
+            owner: Arc::clone(&session_request.owner),
             is_replica: session_request.is_replica,
             order: BTreeMap::new(),
             last_turn: 0,
@@ -438,11 +446,31 @@ mod tests {
         epoch: i32,
         wanted: Vec<WantedPartition>,
     ) -> SessionRequest {
-        SessionRequest { session_id, epoch, is_replica: false, wanted, forgotten: Vec::new() }
+        SessionRequest {
+            session_id,
+            epoch,
+            owner: "User:ada".into(),
+            is_replica: false,
+            wanted,
+            forgotten: Vec::new(),
+        }
     }
 
     fn sent(high_watermark: i64) -> SentOffsets {
         SentOffsets { high_watermark: Offset(high_watermark), log_start_offset: Offset(0) }
+    }
+
+    #[test]
+    fn another_principal_can_neither_use_nor_end_a_fetch_session() {
+        let (mut sessions, now) = (Sessions::new(10, 7), Monotonic::default());
+        sessions.enter(session_request(0, INITIAL_EPOCH, vec![wanted(0, 0)]), now).unwrap();
+        let of_eve = |epoch| SessionRequest {
+            owner: "User:eve".into(),
+            ..session_request(7, epoch, vec![])
+        };
+        assert_eq!(sessions.enter(of_eve(1), now).unwrap_err(), ErrorCode::FetchSessionIdNotFound);
+        sessions.enter(of_eve(FINAL_EPOCH), now).unwrap();
+        assert_eq!(sessions.enter(session_request(7, 1, vec![]), now).unwrap().wanted.len(), 1);
     }
 
     #[test]

@@ -129,6 +129,7 @@ impl World {
     pub fn request<R>(&mut self, version: i16, body: R) -> GroupRequest<R> {
         self.requests += 1;
         GroupRequest {
+            describable: Default::default(),
             request_id: RequestId(self.requests),
             client: Client { id: Arc::from("client"), host: Arc::from("/127.0.0.1") },
             version,

@@ -87,7 +87,14 @@ impl Bench {
     ) -> GroupResponse {
         let client = Client { id: Arc::from("client"), host: Arc::from("/127.0.0.1") };
         let request_id = RequestId(7);
-        let request = GroupRequest { request_id, client, version, fresh: Uuid::nil(), body };
+        let request = GroupRequest {
+            describable: Default::default(),
+            request_id,
+            client,
+            version,
+            fresh: Uuid::nil(),
+            body,
+        };
         let mut replies = self.run(command(request));
         assert_eq!(replies.len(), 1);
         let (replied_to, response) = replies.remove(0);
