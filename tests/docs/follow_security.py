@@ -71,6 +71,7 @@ def acls(here: Machines) -> None:
 
 def audit_log(here: Machines) -> None:
     here.run_until(PAGE.line("ottla audit --resource"), 'create Topic "orders" by CreateTopics')
+    here.run(PAGE.line("ottla audit --json"), '"class_uid":6003')
     as_bob = "ottla audit --result denied --command-config bob.properties"
     here.run(as_bob, "takes the right Read on the topic __ottla_audit", code=1)
     here.run(PAGE.line("ottla acls --add --allow-principal User:bob --operation Read --topic __ottla_audit"))
@@ -165,7 +166,7 @@ def securing_a_running_cluster(here: Machines) -> None:
 
     here.run(PAGE.line("ottla acls --add --allow-principal 'User:*'"))
     here.run_until(produce("bob"))
-    here.run(PAGE.line("ottla acls --add --allow-principal User:bob"))
+    here.run(PAGE.line("ottla acls --add --allow-principal User:bob --consumer"))
     here.run(PAGE.line("ottla acls --remove"))
     here.restart_one_by_one(PAGE.line("allow.everyone.if.no.acl.found"))
     here.run(produce("ada"))
@@ -195,6 +196,8 @@ follow(
 PAGE.assert_all_followed(
     # These take an issuer of tokens. The tests of src/net/secure have one.
     "sasl.mechanism=OAUTHBEARER", "sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.", "sasl.oauthbearer.",
+    # These take a provider. tests/console/single_sign_on_in_a_browser.py has one.
+    "ottla.http.oidc.", "ottla.http.host.names=", "ottla acls --add --allow-principal User:ada@example.com",
     # This takes brokers that are no controllers. tests/cluster/outages.rs has them.
     "The change is stored",
     # The text of a link to another page.

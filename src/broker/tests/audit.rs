@@ -182,7 +182,11 @@ async fn changes_that_succeed_name_their_resource() {
         succeeded.iter().filter_map(|(api, _)| ApiKey::from_i16(*api)).collect();
     for api in apis.into_iter().filter(|api| is_administrative(*api)) {
         let found: Vec<_> = events.iter().filter(|it| it.operation == api.name()).collect();
-        let is_named = |it: &&AuditEvent| it.resource.contains("round-") || it.resource.len() == 22;
+        // Names end with their round's number; a token's id is random.
+        let is_named = |it: &&AuditEvent| {
+            it.resource.ends_with(char::is_numeric)
+                || (it.resource_type == "DelegationToken" && !it.resource.is_empty())
+        };
         assert!(found.iter().any(|it| it.result == AuditResult::Success), "{api:?}: {found:?}");
         assert!(found.iter().all(is_named), "{api:?}: {found:?}");
     }

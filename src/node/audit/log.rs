@@ -283,7 +283,12 @@ mod tests {
     }
 
     fn event(resource: &str, result: AuditResult) -> AuditEvent {
-        AuditEvent { resource: resource.to_owned(), result, ..AuditEvent::default() }
+        AuditEvent {
+            resource_type: "Topic".to_owned(),
+            resource: resource.to_owned(),
+            result,
+            ..AuditEvent::default()
+        }
     }
 
     /// The resource of each event, with its count; for a gap, its reason.
