@@ -263,7 +263,7 @@ pub static KEYS: &[Key] = key_table! {
     "ottla.audit.enable" Boolean, Some("true"), ReadOnly,
         "Whether this node records changes, refusals and failed logins in the audit log. Counts only with an authorizer.";
     "ottla.audit.retention.ms" Long(-1, MAX_LONG), Some("7776000000"), ReadOnly,
-        "The retention.ms with which the audit log's topic is created, and below which the controller lets no client shorten it; -1: for ever. The default is 90 days.";
+        "The least retention.ms of the audit log's topic, when it is created and when a client shortens it; -1: for ever. The default is 90 days.";
     "ottla.balance" Text(&["automatic", "on-request", "off"]), None, ClusterWide,
         "Whether the cluster balances and heals itself: automatic, only on request, or not at all. Set it for all brokers. The default is automatic for clusters that were formed by a release that can, else on-request.";
     "ottla.balance.after.ms" Long(0, MAX_LONG), Some("300000"), ClusterWide,

@@ -43,8 +43,6 @@ def crash_leaves_the_change_and_a_gap():
 
 
 def viewer_needs_only_the_topic(window):
-    grant = ("--allow-principal", "User:viewer", "--operation")
-    tool("acls", "--add", *grant, "Describe", "--cluster")
     one = window()
     one.open("security/audit")
     log_in(one, NAME, "hunter2")
@@ -52,8 +50,7 @@ def viewer_needs_only_the_topic(window):
     log_in(one, "viewer", "secret")
     one.sees("main .error", "Read on the Topic __ottla_audit")
     until("the denial", lambda: "User:viewer" in tool("audit", "--result", "denied"))
-    tool("acls", "--remove", "--force", *grant, "Describe", "--cluster")
-    tool("acls", "--add", *grant, "Read", "--topic", "__ottla_audit")
+    tool("acls", "--add", "--allow-principal", "User:viewer", "--operation", "Read", "--topic", "__ottla_audit")
     one.page.goto(f"{NODE.url}/#/security")
     one.page.reload()
     one.sees("main table", "User:viewer")

@@ -403,11 +403,19 @@ async fn controller_keeps_its_events_over_a_restart_until_there_is_a_broker() {
     controller.stop().await;
 
     let controller = start().await.unwrap();
-    let config = format!("{shared}process.roles=broker\nnode.id=1\nlisteners=PLAINTEXT://1:9092\n");
+    let config = format!(
+        "{shared}process.roles=broker\nnode.id=1\nlisteners=PLAINTEXT://1:9092\nottla.audit.retention.ms=90\n"
+    );
     let broker =
         Node::start_from(Seams { network: Arc::clone(&machine.network), ..seams() }, &config).await;
     let events = events_until(&broker, |_| true).await;
     assert_eq!(events.iter().map(|it| &*it.details).collect::<Vec<_>>(), ["max.connections=500"]);
+    let image = broker.server().controller().metadata().image();
+    assert_eq!(
+        image.topic(AUDIT).unwrap().configs["retention.ms"],
+        "7776000000",
+        "one broker's mistake"
+    );
     broker.stop().await;
     controller.stop().await;
 }

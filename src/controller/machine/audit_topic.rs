@@ -2,10 +2,29 @@
 
 use std::collections::BTreeMap;
 
-use crate::machine::ControllerRefusal;
+use crate::machine::{ControllerRefusal, NewTopic};
 use ottla_metadata::audit_topic::{CHANGEABLE, RETENTION, SETTINGS};
 use ottla_metadata::topic_name::AUDIT;
 use ottla_types::ErrorCode;
+
+/// Gives the topic at least the controller's retention, so that a mistake in one broker's file does not decide it.
+pub(super) fn lengthen_new(topic: &mut NewTopic, least_ms: i64) {
+    let is_audit = topic.name == AUDIT;
+    for (_, value) in topic.configs.iter_mut().filter(|(key, _)| is_audit && key == RETENTION) {
+        if read(value.as_deref()).is_none_or(|ms| ms < length(least_ms)) {
+            *value = Some(least_ms.to_string());
+        }
+    }
+}
+
+/// -1, for ever, is the longest.
+fn length(retention_ms: i64) -> u64 {
+    u64::try_from(retention_ms).unwrap_or(u64::MAX)
+}
+
+fn read(retention_ms: Option<&str>) -> Option<u64> {
+    retention_ms?.trim().parse().ok().map(length)
+}
 
 /// Checks a topic that is to be created. Only a broker of 0.3.0 passes on a client's request for it.
 pub(super) fn check_new(
@@ -26,8 +45,6 @@ pub(super) fn check_configs<'a>(
     mut changed: impl Iterator<Item = (&'a str, Option<&'a str>)>,
     least_ms: i64,
 ) -> Result<(), ControllerRefusal> {
-    let length = |ms: i64| u64::try_from(ms).unwrap_or(u64::MAX);
-    let read = |value: Option<&str>| value?.trim().parse().ok().map(length);
     let least =
         length(least_ms).min(read(now.get(RETENTION).map(String::as_str)).unwrap_or(u64::MAX));
     let is_allowed = changed.all(|(key, value)| match key {

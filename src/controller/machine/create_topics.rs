@@ -21,10 +21,13 @@ pub const MAX_PARTITIONS_PER_REQUEST: i64 = 10_000;
 /// tells by it that a dead letter is of an earlier topic of the same name.
 pub(super) fn create(
     situation: &Situation<'_>,
-    topics: Vec<NewTopic>,
+    mut topics: Vec<NewTopic>,
     validate_only: bool,
     created_at: Option<TimestampMs>,
 ) -> Decision {
+    for topic in &mut topics {
+        audit_topic::lengthen_new(topic, situation.options.audit_retention_ms);
+    }
     let mut draft = Draft::default();
     let total: i64 = topics.iter().map(|topic| wanted_partitions(situation, topic)).sum();
     if total > MAX_PARTITIONS_PER_REQUEST {

@@ -57,6 +57,9 @@ impl Audited for AlterMirrorsRequest {
         if name.is_empty() {
             name = source.map_or_else(|| joined(self.topics.iter().map(|it| &**it)), str::to_owned);
         }
+        if name.is_empty() {
+            name.push_str("<all>");
+        }
         let lists = [
             ("topics", &self.topics),
             ("excluded topics", &self.excluded_topics),

@@ -52,6 +52,10 @@ impl AlterSchemas {
             let topic = [TopicName::new(topic_name::SCHEMAS)];
             self.auto_create.create(&topic, &call.context, CREATION_WAIT).await;
         }
+        // Nothing is written yet. After NOT_LEADER_OR_FOLLOWER the audit log could not tell.
+        if self.decider.end() == Err(ErrorCode::NotLeaderOrFollower) {
+            return Err(ErrorCode::LeaderNotAvailable.into());
+        }
         let (outcome, end) = self.decider.decide(change).await?;
         let outcome = serde_json::to_vec(&outcome).map_err(|error| {
             ControllerRefusal::new(ErrorCode::UnknownServerError, error.to_string())

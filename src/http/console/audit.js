@@ -37,12 +37,12 @@ export function audit(actions, query, signal) {
     label: 'Audit log', signal, key: (event) => event.uid, open: details,
     empty: () => last?.before === null && nothing(last.enabled, Object.values(filter()).some(Boolean)),
     columns: [
-      { name: 'Time', width: '12.5em', cell: (event) => time(event.at_ms) },
-      { name: 'Result', width: '7em', class: 'roomy', cell: (event) => badge(event.result, RESULTS[event.result] ?? 'bad') },
+      { name: 'Result', width: '7em', cell: (event) => badge(event.result, RESULTS[event.result] ?? 'bad') },
+      { name: 'Time', width: '12.5em', class: 'roomy', cell: (event) => time(event.at_ms) },
       { name: 'User', width: '14%', class: 'roomy', cell: (event) => titled(event.principal) },
       { name: 'Address', width: '9em', class: 'widest', cell: (event) => titled(event.address ?? '') },
       { name: 'Operation', width: '14%', class: 'wide', cell: (event) => titled(event.operation) },
-      { name: 'What', cell: (event) => titled(what(event)) },
+      { name: 'What', cell: (event) => titled(event.result === 'gap' ? event.sentence : what(event)) },
     ],
   });
 
@@ -82,12 +82,12 @@ export function audit(actions, query, signal) {
   const inputs = Object.entries(TEXTS).map(([name, label]) => [name, search(label, { value: query[name] ?? '', oninput: () => changed(TYPING_MS) })]);
   const results = [['', 'Every result'], ...Object.keys(RESULTS).map((name) => [name, name])];
   inputs.push(['result', select(results, query.result, { 'aria-label': 'Result', onchange: () => changed(0) })]);
-  inputs.push(['until', h('input', { type: 'datetime-local', title: 'Until', 'aria-label': 'Until', value: query.until ?? '', onchange: () => changed(0) })]);
+  inputs.push(['until', h('input', { type: 'datetime-local', value: query.until ?? '', onchange: () => changed(0) })]);
   const filter = () => Object.fromEntries(inputs.map(([name, input]) => [name, input.value.trim() || null]));
 
   draw(actions, h('button', { type: 'button', onclick: () => read() }, 'Refresh'));
   read();
-  return h('section', null, alert, h('div.toolbar', null, inputs.map(([, input]) => input), status), list.element, more);
+  return h('section', null, alert, h('div.toolbar', null, inputs.map(([name, input]) => (name === 'until' ? h('label', null, 'Until ', input) : input)), status), list.element, more);
 }
 
 function details(event) {

@@ -56,7 +56,8 @@ async function show(place) {
     if (signal.aborted) return;
     const isFirst = main.querySelector('h1') === null;
     main.replaceChildren();
-    if (mayOpen(section)) page.show(main, place, signal);
+    // The audit log names its own missing right.
+    if (mayOpen(section) || (section === 'security' && name === 'audit')) page.show(main, place, signal);
     else draw(main, needs('Describe on the Cluster'));
     // Who came by a link that is gone now goes on in the new page.
     if (!isFirst && document.activeElement === document.body) main.focus({ preventScroll: true });

@@ -149,7 +149,12 @@ impl Entrance {
                     service.login_failed(context, &failure);
                 };
                 let accepted = tls.accept(stream).await.map_err(EntranceRefusal::Tls);
-                let accepted = accepted.inspect_err(failed)?;
+                // A client that only leaves has not tried to log in.
+                let accepted = accepted.inspect_err(|refusal| match refusal {
+                    EntranceRefusal::Tls(error)
+                        if error.get_ref().is_none_or(|it| !it.is::<rustls::Error>()) => {}
+                    refusal => failed(refusal),
+                })?;
                 let rules = tls.mapping_rules();
                 let name = accepted.subject.map(|subject| rules.name(&subject)).transpose();
                 let name = name.map_err(|error| EntranceRefusal::Unmapped(error.to_string()));

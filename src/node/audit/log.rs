@@ -239,14 +239,15 @@ impl AuditLog {
         // While the topic is away the queue only grows, and may get large.
         let kept = spool.span.clone().filter(|saved| saved.start == span.start && !is_closed);
         let events = state.queue.read(kept.as_ref().map_or(0, |it| it.end), usize::MAX);
+        // A crash loses what is only counted, so its gap begins there.
+        let counted = [state.floods.counting_since(), state.queue.missing_since()];
+        let since = counted.into_iter().flatten().fold(self.clock.wall(), Ord::min);
         drop(state);
         match kept {
             Some(_) if events.is_empty() => {}
             Some(_) => spool.append(&events, span.clone()),
-            None if is_closed => {
-                spool.replace((SpoolState::Closed, self.clock.wall()), &events, span.clone())
-            }
-            None => spool.replace((SpoolState::Open, self.clock.wall()), &events, span.clone()),
+            None if is_closed => spool.replace((SpoolState::Closed, since), &events, span.clone()),
+            None => spool.replace((SpoolState::Open, since), &events, span.clone()),
         }
         raise(&self.settled, span.end);
         spool.span.clone()

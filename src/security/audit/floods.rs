@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::event::{Actor, AuditEvent, Category, clip};
-use ottla_types::Monotonic;
+use ottla_types::{Monotonic, TimestampMs};
 
 /// A person repeats a change a few times, and an application all day. So that many repeats are written at once.
 const FREE_CHANGES: u8 = 9;
@@ -58,6 +58,12 @@ impl Floods {
     /// Returns the counts whose pause is over.
     pub fn take_due(&mut self, now: Monotonic) -> Vec<AuditEvent> {
         self.0.iter_mut().flat_map(|table| table.take_due(now)).collect()
+    }
+
+    /// The time of the oldest event that is only counted yet.
+    pub fn counting_since(&self) -> Option<TimestampMs> {
+        let floods = self.0.iter().flat_map(|table| table.floods.values());
+        floods.filter_map(|flood| Some(flood.counted.as_ref()?.repeats?.1)).min()
     }
 
     /// Returns all counts, for a node that stops.
@@ -151,7 +157,7 @@ impl Flood {
 mod tests {
     use super::super::event::tests::deletion;
     use super::*;
-    use ottla_types::{ErrorCode, TimestampMs};
+    use ottla_types::ErrorCode;
 
     fn at(seconds: u64) -> Monotonic {
         Monotonic(Duration::from_secs(seconds))
@@ -171,6 +177,7 @@ mod tests {
             written.extend(floods.admit(event, now));
         }
         assert_eq!(floods.take_due(at(149)), []);
+        assert_eq!(floods.counting_since(), Some(TimestampMs(71)));
         written.extend(floods.take_due(at(150)));
         let found: Vec<_> = written.iter().map(|it| (&*it.details, it.count())).collect();
         assert_eq!(found, [("0", 1), ("10", 10), ("30", 20), ("70", 40), ("99", 29)]);

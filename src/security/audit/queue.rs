@@ -57,6 +57,11 @@ impl Queue {
         self.size_bytes < MAX_BYTES_OF_FAILURES
     }
 
+    /// The time of the oldest event that did not fit, until its gap is taken.
+    pub fn missing_since(&self) -> Option<TimestampMs> {
+        self.gap.map(|(_, first, _)| first)
+    }
+
     /// Returns the event that stands for those that did not fit.
     pub fn take_gap(&mut self) -> Option<AuditEvent> {
         let (count, first, at) = self.gap.take()?;

@@ -35,8 +35,8 @@ pub(super) struct Edit<'a> {
     pub now: Now,
     /// The metadata version at which a topic was last created or deleted.
     pub names_version: u64,
-    /// What expressions may match. Only a heartbeat has it, so nothing else matches them.
-    pub describable: Option<Describable>,
+    /// What the expression of the member whose heartbeat this is may match.
+    pub describable: Describable,
     pub records: Vec<GroupRecord>,
     pub effects: Vec<Effect>,
     /// The former classic group, if it was one. Members with parked requests there have to join
@@ -54,7 +54,7 @@ impl<'a> Edit<'a> {
             config: draft.config(),
             now: draft.now,
             names_version: draft.machine.names_version,
-            describable: None,
+            describable: Describable::default(),
             records: Vec::new(),
             effects: Vec::new(),
             upgraded_from: None,

@@ -48,7 +48,7 @@ fn beat(
     let body = &request.body;
     let joins = body.member_epoch == JOIN_EPOCH;
     let mut edit = open(draft, &body.group_id, joins)?;
-    edit.describable = Some(request.describable.clone());
+    edit.describable = request.describable.clone();
     refuse_if_full(&edit, &body.member_id)?;
     let id = match body.member_id.as_str() {
         "" => MemberId::from(uuid_to_base64(request.fresh).as_str()),
@@ -98,7 +98,7 @@ pub(super) fn advance(
     let changed = regex::update(edit, before.metadata.regex.as_deref(), metadata.regex.as_deref())?
         | (before.metadata.topics != metadata.topics)
         | (assignor != target::assignor_name(&edit.group, edit.config));
-    let refreshed = regex::refresh(edit);
+    let refreshed = metadata.regex.as_ref().is_some_and(|it| regex::refresh(edit, it));
     if changed || edit.group.epoch == 0 {
         let joined =
             if is_new { RebalanceCause::MemberJoined } else { RebalanceCause::SubscriptionChanged };

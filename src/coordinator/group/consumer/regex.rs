@@ -1,7 +1,7 @@
 //! Subscriptions by regular expression, which the broker matches against topic names.
 //!
 //! Kafka matches them in the background and rebalances once the result is there. Here they are
-//! matched in the same decision. Kafka's limits apply to how often all of them are matched again.
+//! matched in the same decision. Kafka's limits apply to how often each is matched again.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use ottla_metadata::Image;
 use ottla_protocol::Str;
 use ottla_types::ErrorCode;
 
-/// The shortest time between two matches of all expressions. New topics may go unnoticed for so
+/// The shortest time between two matches of an expression. New topics may go unnoticed for so
 /// long.
 const MIN_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -52,41 +52,32 @@ pub(super) fn update(
 /// Removes an expression that no member subscribes by any more.
 pub(super) fn drop_unused(edit: &mut Edit<'_>, regex: &str) {
     if edit.group.regexes.contains_key(regex) && !edit.group.has_subscriber(regex) {
+        edit.group.soft.regexes_refreshed.remove(regex);
         let (group, regex) = (edit.id.clone(), regex.to_owned());
         edit.record(GroupRecord::Regex { group, regex, value: None });
     }
 }
 
-/// Matches all expressions again if topics were created or deleted, or if the last match is long
-/// ago. Returns true if a result has changed.
-pub(super) fn refresh(edit: &mut Edit<'_>) -> bool {
-    if edit.group.regexes.is_empty() || edit.describable.is_none() {
-        return false;
-    }
+/// Matches a member's expression again if topics were created or deleted, or if its last match is long ago. Returns true
+/// if the result has changed. Other expressions wait for their own members, whose ACLs may differ.
+pub(super) fn refresh(edit: &mut Edit<'_>, regex: &Arc<str>) -> bool {
     let now = edit.now.monotonic;
-    if let Some((at, version)) = edit.group.soft.regexes_refreshed {
-        let age = now.since(at);
-        let has_news = version != edit.names_version && age > MIN_REFRESH_INTERVAL;
+    if let Some((at, version)) = edit.group.soft.regexes_refreshed.get(regex) {
+        let age = now.since(*at);
+        let has_news = *version != edit.names_version && age > MIN_REFRESH_INTERVAL;
         if !has_news && age <= edit.config.regex_refresh_interval {
             return false;
         }
     }
-    edit.group.soft.regexes_refreshed = Some((now, edit.names_version));
-    let known: Vec<Arc<str>> = edit.group.regexes.keys().cloned().collect();
-    let mut changed = false;
-    for regex in known {
-        if let Ok(compiled) = compile(&regex) {
-            changed |= resolve(edit, &regex, &compiled);
-        }
-    }
-    changed
+    edit.group.soft.regexes_refreshed.insert(Arc::clone(regex), (now, edit.names_version));
+    compile(regex).is_ok_and(|compiled| resolve(edit, regex, &compiled))
 }
 
 /// Records the topics that an expression matches. Returns false if they are known already.
 fn resolve(edit: &mut Edit<'_>, regex: &str, compiled: &Regex) -> bool {
     let mut topics = matching(compiled, edit.image);
     // As in Kafka, by the ACLs of the member whose heartbeat it is.
-    topics.retain(|topic| edit.describable.as_ref().is_some_and(|it| it.contains(topic)));
+    topics.retain(|topic| edit.describable.contains(topic));
     let known = edit.group.regexes.get(regex);
     if known.is_some_and(|known| known.topics.iter().map(|name| &**name).eq(topics.iter().copied()))
     {

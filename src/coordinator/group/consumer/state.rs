@@ -46,8 +46,8 @@ pub(super) struct Soft {
     pub next_deadline: Option<Monotonic>,
     /// The metadata version on which the subscribed topics were last compared.
     pub compared: Option<u64>,
-    /// The last match of the regular expressions: its time, and the version of the topic names.
-    pub regexes_refreshed: Option<(Monotonic, u64)>,
+    /// The last match of each regular expression: its time, and the version of the topic names.
+    pub regexes_refreshed: OrdMap<Arc<str>, (Monotonic, u64)>,
     /// The time of the last target assignment.
     pub assigned_at: Option<Monotonic>,
     /// The reason why the epoch rose above the target's.

@@ -264,6 +264,26 @@ fn subscription_change_revokes_partitions_at_once() {
 }
 
 #[test]
+fn each_regex_is_matched_by_the_acls_of_its_own_member() {
+    use crate::group::command::{Command, Describable};
+    let mut world = World::new(&[("a1", 1), ("b1", 1)]);
+    let beat = |world: &mut World, prefix: &'static str, body| {
+        let mut request = world.request(1, body);
+        request.describable = Describable::only(move |topic| topic.starts_with(prefix));
+        world.ask(Command::ConsumerHeartbeat(request));
+    };
+    beat(&mut world, "a", matching("ada", ".1"));
+    beat(&mut world, "b", matching("bob", ".+"));
+    world.topic("b2", 1);
+    world.publish();
+    world.pass(Duration::from_secs(11));
+    beat(&mut world, "b", matching("bob", ".+"));
+    let matched = |regex: &str| world.group().regexes[regex].topics.len();
+    assert_eq!((matched(".1"), matched(".+")), (1, 2));
+    assert!(world.group().is_subscribed_to("a1"));
+}
+
+#[test]
 fn regex_subscription_matches_whole_names_and_follows_new_topics() {
     let mut world = World::new(&[("ab", 1), ("abc", 1), ("__consumer_offsets", 1)]);
     let joined = world.beat(matching("a", "ab|__.*"));
