@@ -15,7 +15,7 @@
 //! - [`schemas`]: has the schema registry changed
 //! - [`mirrors`]: mirrors of other clusters
 //! - [`remote_logs`]: what lies in remote storage
-//! - [`timeline`]: the events in the cluster
+//! - [`timeline`]: the events in the cluster; [`audit`]: the audit log
 //! - [`log_offsets`]: the start and end offsets of logs, and offsets by time; [`log_dirs`]: their
 //!   directories; [`log_sizes`]: their sizes
 //! - [`reassignments`]: gives partitions other replicas; [`throttles`]: limits the copying for that

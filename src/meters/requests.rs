@@ -14,7 +14,7 @@ const LANES: usize = 4;
 /// Kafka's API keys come first, Ottla's own follow from [`OWN_KEYS`] on.
 const KAFKAS_SLOTS: usize = 96;
 const OWN_KEYS: usize = 10_000;
-const API_SLOTS: usize = KAFKAS_SLOTS + 16;
+const API_SLOTS: usize = KAFKAS_SLOTS + 32;
 /// The last one is for the fetches of followers.
 const SLOTS: usize = API_SLOTS + 1;
 

@@ -388,6 +388,7 @@ impl BrokerParts<'_> {
         };
         tasks.spawn(sender.run(markings));
         let enrolment = Enrolment {
+            owners: self.config.security.access.as_ref().map(|_| Default::default()),
             node_id: config.node_id,
             metadata: controller.metadata(),
             transactions: Arc::clone(&transactions),

@@ -6,6 +6,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::audit::{connect, network_of};
+use super::coordinators::coordinates_transactions;
 use super::rights::{guard_errors, rights};
 use super::versions::{network_of_ada, prepare_for_requests, secured_node};
 use super::world::{Node, topic_id};
@@ -169,6 +170,41 @@ async fn neither_a_cursor_nor_a_regular_expression_shows_a_topic_without_describ
     };
     let assigned = eve.call(&join).await.unwrap().assignment.unwrap().topic_partitions;
     assert_eq!(assigned.iter().map(|it| it.topic_id).collect::<Vec<_>>(), [id]);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn open_transaction_takes_no_records_under_another_transactional_id() {
+    let node = secured_node("").await;
+    let ada = connect(&*network_of_ada(&node, "secret"), "").await;
+    let id = prepare_for_requests(&ada).await;
+    coordinates_transactions(&ada, "other").await;
+    let init = init_producer_id::InitProducerIdRequest {
+        transactional_id: Some("x".into()),
+        transaction_timeout_ms: 60_000,
+        ..Default::default()
+    };
+    let producer = ada.call(&init).await.unwrap();
+    let (producer_id, epoch) =
+        (ProducerId(producer.producer_id), ProducerEpoch(producer.producer_epoch));
+    for (name, sequence, expected) in [
+        ("x", 0, ErrorCode::None),
+        ("other", 1, ErrorCode::InvalidProducerIdMapping),
+        ("x", 1, ErrorCode::None),
+    ] {
+        let batch = BatchBuilder::new(Offset::ZERO).producer(producer_id, epoch, sequence);
+        let request = produce::ProduceRequest {
+            transactional_id: Some(name.into()),
+            timeout_ms: 30_000,
+            ..production(id, batch.transactional())
+        };
+        let response = ada.call(&request).await.unwrap();
+        assert_eq!(
+            response.responses[0].partition_responses[0].error_code,
+            expected.code(),
+            "{name}"
+        );
+    }
     node.stop().await;
 }
 

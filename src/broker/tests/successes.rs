@@ -218,7 +218,10 @@ impl Round<'_> {
         .await;
         self.call(offset_delete::OffsetDeleteRequest {
             group_id: group_id.clone(),
-            topics: Vec::new(),
+            topics: vec![offset_delete::OffsetDeleteRequestTopic {
+                name: self.name.clone(),
+                partitions: vec![Default::default()],
+            }],
         })
         .await;
         self.call(delete_groups::DeleteGroupsRequest { groups_names: vec![group_id] }).await;

@@ -27,6 +27,7 @@ pub(super) async fn origins(
 ) -> Origins {
     let Some((_, first)) = batches.first() else { return Origins::new() };
     let producer = ProducerIdAndEpoch { id: first.producer_id, epoch: first.producer_epoch };
+    let enrolling = Enrolling { transactional_id, producer, adds: version >= LEADER_ADDS };
     let (mut origins, mut unverified) = (Origins::new(), BTreeSet::new());
     for (topic_partition, header) in batches {
         let own = ProducerIdAndEpoch { id: header.producer_id, epoch: header.producer_epoch };
@@ -35,10 +36,16 @@ pub(super) async fn origins(
             replicas.partition(&topic_partition).and_then(|it| it.begin_verification(producer));
         let origin = match guard {
             _ if own != producer => Err(ErrorCode::InvalidRequest),
+            // The append says that a mirrored partition is read-only.
+            Ok(None) if replicas.partition(&topic_partition).is_ok_and(|it| it.is_read_only()) => {
+                Ok(AppendOrigin::Transaction(None))
+            }
+            Ok(None) => match enrolment.confirm_owner(enrolling, &topic_partition).await {
+                Ok(()) => Ok(AppendOrigin::Transaction(None)),
+                Err(error) => Err(error_for_client(error, version)),
+            },
             Ok(guard) => {
-                if guard.is_some() {
-                    unverified.insert(topic_partition.clone());
-                }
+                unverified.insert(topic_partition.clone());
                 Ok(AppendOrigin::Transaction(guard))
             }
             Err(error) => Err(error),
@@ -46,7 +53,6 @@ pub(super) async fn origins(
         origins.insert(topic_partition, origin);
     }
     if !unverified.is_empty() {
-        let enrolling = Enrolling { transactional_id, producer, adds: version >= LEADER_ADDS };
         for (topic_partition, error) in enrolment.enrol(enrolling, unverified).await {
             origins.insert(topic_partition, Err(error_for_client(error, version)));
         }

@@ -77,16 +77,16 @@ impl TxnOffsetCommit {
         let place = TopicPartition { topic: topic_name::CONSUMER_OFFSETS.into(), partition };
         let offsets = self.replicas.partition(&place).map_err(|_| ErrorCode::NotCoordinator)?;
         let guard = offsets.begin_verification(producer).map_err(|_| ErrorCode::NotCoordinator)?;
-        if guard.is_some() {
-            let enrolling = Enrolling {
-                transactional_id: &request.transactional_id,
-                producer,
-                adds: version >= LEADER_ADDS,
-            };
-            let refused = self.enrolment.enrol(enrolling, BTreeSet::from([place])).await;
-            if let Some(error) = refused.into_values().next() {
-                return Err(error_for_client(error, version));
+        let transactional_id = &request.transactional_id;
+        let enrolling = Enrolling { transactional_id, producer, adds: version >= LEADER_ADDS };
+        let refusal = match guard {
+            Some(_) => {
+                self.enrolment.enrol(enrolling, BTreeSet::from([place])).await.into_values().next()
             }
+            None => self.enrolment.confirm_owner(enrolling, &place).await.err(),
+        };
+        if let Some(error) = refusal {
+            return Err(error_for_client(error, version));
         }
         let body = OffsetCommitRequest {
             group_id: request.group_id,

@@ -7,6 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+use ring::digest::{Digest, SHA256, digest};
+
 use crate::connections::BrokerConnections;
 use ottla_coordinator::transaction::command::{AddPartitions, VerifyPartitions};
 use ottla_coordinator::transaction_coordinator::TransactionCoordinator;
@@ -16,7 +19,7 @@ use ottla_protocol::messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
 use ottla_types::ids::by_topic;
-use ottla_types::{ErrorCode, NodeId, ProducerIdAndEpoch, TopicPartition};
+use ottla_types::{ErrorCode, NodeId, ProducerId, ProducerIdAndEpoch, TopicPartition};
 
 /// Asks the coordinators of transactions.
 pub struct Enrolment {
@@ -24,6 +27,20 @@ pub struct Enrolment {
     pub metadata: Arc<dyn MetadataSource>,
     pub transactions: Arc<TransactionCoordinator>,
     pub connections: BrokerConnections,
+    /// None without an authorizer.
+    pub owners: Option<Owners>,
+}
+
+/// The transactional id of each producer id, as coordinators have confirmed it. ACLs are about the former, and a log
+/// knows only the latter. Ids may be long, so it keeps their digests.
+#[derive(Default)]
+pub struct Owners(Mutex<BTreeMap<ProducerId, Digest>>);
+
+/// Then all are forgotten, and confirmed again.
+const MAX_OWNERS: usize = 100_000;
+
+fn digest_of(transactional_id: &str) -> Digest {
+    digest(&SHA256, transactional_id.as_bytes())
 }
 
 /// A producer in its transaction.
@@ -36,6 +53,35 @@ pub struct Enrolling<'a> {
 }
 
 impl Enrolment {
+    /// Checks that a transaction which is open in `partition` is that of the named transactional id.
+    ///
+    /// # Errors
+    /// The coordinator's refusal.
+    pub async fn confirm_owner(
+        &self,
+        enrolling: Enrolling<'_>,
+        partition: &TopicPartition,
+    ) -> Result<(), ErrorCode> {
+        let Some(Owners(owners)) = &self.owners else { return Ok(()) };
+        let known = owners.lock().get(&enrolling.producer.id).copied();
+        if known.is_some_and(|it| it.as_ref() == digest_of(enrolling.transactional_id).as_ref()) {
+            return Ok(());
+        }
+        let refused =
+            self.enrol(Enrolling { adds: false, ..enrolling }, [partition.clone()].into()).await;
+        refused.into_values().next().map_or(Ok(()), Err)
+    }
+
+    fn note_owner(&self, enrolling: Enrolling<'_>) {
+        if let Some(Owners(owners)) = &self.owners {
+            let mut owners = owners.lock();
+            if owners.len() >= MAX_OWNERS {
+                owners.clear();
+            }
+            owners.insert(enrolling.producer.id, digest_of(enrolling.transactional_id));
+        }
+    }
+
     /// Returns the refusal for each partition that is not part of the transaction.
     pub async fn enrol(
         &self,
@@ -50,6 +96,9 @@ impl Enrolment {
         };
         match results {
             Ok(mut results) => {
+                if results.values().any(|error| error.is_none()) {
+                    self.note_owner(enrolling);
+                }
                 // A partition that the answer leaves out is not confirmed.
                 let mut result = |partition: &TopicPartition| {
                     results.remove(partition).unwrap_or(ErrorCode::UnknownServerError)
