@@ -52,12 +52,7 @@ impl Cluster {
             Some(Some(code)) if !code.is_retriable() => ClientFailure::check(code.code(), None)?,
             Some(_) => {}
         }
-        let partitions = [partition.clone()].into();
-        let offset = async |point| {
-            let lookup = || self.log_offsets_of_all(&partitions, point);
-            let offsets = self.retry("the leader of the audit log", lookup).await?;
-            Ok::<_, ClientFailure>(offsets.get(&partition).copied())
-        };
+        let offset = |point| self.awaited_offset(&partition, point, "the leader of the audit log");
         let since =
             filter.since.map(|it| ottla_types::TimestampMs(it.0.saturating_sub(CLOCK_SKEW_MS)));
         let end = offset(LogPoint::End).await?.unwrap_or(Offset::ZERO);
@@ -111,15 +106,11 @@ impl Cluster {
         let topic = TopicName::new(AUDIT);
         let request =
             AppendAuditEventsRequest { events: events.iter().map(|it| (&**it).into()).collect() };
-        let leader = || self.partition(&topic, PartitionId(0)).and_then(|known| known.leader);
-        if leader().is_none() {
+        if self.partition(&topic, PartitionId(0)).and_then(|known| known.leader).is_none() {
             self.refresh(Some(std::slice::from_ref(&topic)), false).await?;
         }
         let appended = async {
-            let connection = match leader() {
-                Some(leader) => self.broker(leader).await?,
-                None => self.any().await?,
-            };
+            let connection = self.leader_or_any(&topic).await?;
             let response: AppendAuditEventsResponse = connection.call_at(0, &request).await?;
             ClientFailure::check(response.error_code, response.error_message.as_deref())
         };

@@ -304,6 +304,17 @@ impl Cluster {
         .await
     }
 
+    /// Connects to the known leader of a topic with one partition; else to any broker, which may create the topic.
+    pub(crate) async fn leader_or_any(
+        &self,
+        topic: &TopicName,
+    ) -> Result<Arc<BrokerClient>, ClientFailure> {
+        match self.partition(topic, PartitionId(0)).and_then(|known| known.leader) {
+            Some(leader) => self.broker(leader).await,
+            None => self.any().await,
+        }
+    }
+
     /// The known metadata of a partition.
     pub fn partition(
         &self,

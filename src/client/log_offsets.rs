@@ -84,6 +84,18 @@ impl Cluster {
         offline.first().map_or(Ok(found), |partition| Err(no_leader(partition)))
     }
 
+    /// The offset of one partition at `point`, if it has such a record. Waits for its leader, which errors call `what`.
+    pub(crate) async fn awaited_offset(
+        &self,
+        partition: &TopicPartition,
+        point: LogPoint,
+        what: &str,
+    ) -> Result<Option<Offset>, ClientFailure> {
+        let partitions = [partition.clone()].into();
+        let offsets = self.retry(what, || self.log_offsets_of_all(&partitions, point)).await?;
+        Ok(offsets.get(partition).copied())
+    }
+
     /// The offsets at `point`, and the partitions without a leader.
     pub(crate) async fn log_offsets_and_offline(
         &self,

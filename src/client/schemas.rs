@@ -54,13 +54,9 @@ impl Cluster {
     /// Returns the start and the end of the topic `_schemas`, which must exist.
     pub async fn span_of_schemas(&self) -> Result<Range<Offset>, ClientFailure> {
         let topic_partition = TopicPartition::new(SCHEMAS, 0);
-        let partitions = [topic_partition.clone()].into();
-        let offset = async |point| {
-            let lookup = || self.log_offsets_of_all(&partitions, point);
-            let offsets = self.retry("the leader of _schemas", lookup).await?;
-            Ok::<_, ClientFailure>(offsets.get(&topic_partition).copied().unwrap_or(Offset::ZERO))
-        };
-        Ok(offset(LogPoint::Start).await?..offset(LogPoint::End).await?)
+        let offset = |point| self.awaited_offset(&topic_partition, point, "the leader of _schemas");
+        let start = offset(LogPoint::Start).await?.unwrap_or(Offset::ZERO);
+        Ok(start..offset(LogPoint::End).await?.unwrap_or(Offset::ZERO))
     }
 
     /// Has the leader of `_schemas` decide a change. The first change creates the topic.
@@ -93,11 +89,7 @@ impl Cluster {
         topic: &TopicName,
         request: &AlterSchemasRequest,
     ) -> Result<SchemasChanged, ClientFailure> {
-        let leader = self.partition(topic, PartitionId(0)).and_then(|known| known.leader);
-        let connection = match leader {
-            Some(leader) => self.broker(leader).await?,
-            None => self.any().await?,
-        };
+        let connection = self.leader_or_any(topic).await?;
         let response: AlterSchemasResponse = connection.call_at(0, request).await?;
         ClientFailure::check(response.error_code, response.error_message.as_deref())?;
         let outcome = response.outcome.as_deref().map(serde_json::from_slice).transpose();

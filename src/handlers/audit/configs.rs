@@ -4,8 +4,8 @@ use super::recorder::{Codes, GROUP, Recorder, TOPIC, joined};
 use super::recording::Audited;
 use ottla_config::keys::{self, Known};
 use ottla_metadata::{ConfigResource, client_metrics_config, group_config, is_sensitive};
-use ottla_protocol::messages::alter_configs::AlterConfigsRequest;
-use ottla_protocol::messages::incremental_alter_configs::IncrementalAlterConfigsRequest;
+use ottla_protocol::messages::alter_configs::{self, AlterConfigsRequest};
+use ottla_protocol::messages::incremental_alter_configs::{self, IncrementalAlterConfigsRequest};
 use ottla_protocol::messages::update_features::UpdateFeaturesRequest;
 use ottla_security::audit::Activity::Update;
 use ottla_topic_config::Kind;
@@ -46,52 +46,47 @@ fn name(name: &str) -> &str {
     if name.is_empty() { "<default>" } else { name }
 }
 
-impl Audited for AlterConfigsRequest {
-    fn is_change(&self) -> bool {
-        !self.validate_only
-    }
+/// The two ways to change configurations differ only in their words.
+macro_rules! altering {
+    ($($request:ident, $action:literal, $describe:ident;)*) => {
+        $(impl Audited for $request {
+            fn is_change(&self) -> bool {
+                !self.validate_only
+            }
 
-    fn record(&self, response: Option<&Self::Response>, recorder: &mut Recorder) {
-        let results = response.iter().flat_map(|it| &it.responses);
-        let codes = Codes::new(
-            0,
-            results.map(|it| (&*it.resource_name, it.resource_type.into(), it.error_code)),
-        );
-        for resource in &self.resources {
-            let kind = resource.resource_type;
-            let configs =
-                resource.configs.iter().map(|it| setting(kind, &it.name, "=", it.value.as_deref()));
-            let code = codes.of(&resource.resource_name, kind.into());
-            let resource = (type_name(kind), name(&resource.resource_name));
-            recorder.record((Update, "replace the configs of"), resource, joined(configs), code);
-        }
-    }
+            fn record(&self, response: Option<&Self::Response>, recorder: &mut Recorder) {
+                let results = response.iter().flat_map(|it| &it.responses);
+                let results = results.map(|it| (&*it.resource_name, it.resource_type.into(), it.error_code));
+                let codes = Codes::new(0, results);
+                for resource in &self.resources {
+                    let kind = resource.resource_type;
+                    let configs = resource.configs.iter().map(|it| $describe(kind, it));
+                    let code = codes.of(&resource.resource_name, kind.into());
+                    let resource = (type_name(kind), name(&resource.resource_name));
+                    recorder.record((Update, $action), resource, joined(configs), code);
+                }
+            }
+        })*
+    };
 }
 
-impl Audited for IncrementalAlterConfigsRequest {
-    fn is_change(&self) -> bool {
-        !self.validate_only
-    }
+altering! {
+    AlterConfigsRequest, "replace the configs of", replacement;
+    IncrementalAlterConfigsRequest, "alter the configs of", alteration;
+}
 
-    fn record(&self, response: Option<&Self::Response>, recorder: &mut Recorder) {
-        let results = response.iter().flat_map(|it| &it.responses);
-        let codes = Codes::new(
-            0,
-            results.map(|it| (&*it.resource_name, it.resource_type.into(), it.error_code)),
-        );
-        for resource in &self.resources {
-            let kind = resource.resource_type;
-            let configs = resource.configs.iter().map(|it| match it.config_operation {
-                1 => format!("{:.200} deleted", &*it.name),
-                2 => setting(kind, &it.name, "+=", it.value.as_deref()),
-                3 => setting(kind, &it.name, "-=", it.value.as_deref()),
-                _ => setting(kind, &it.name, "=", it.value.as_deref()),
-            });
-            let code = codes.of(&resource.resource_name, kind.into());
-            let resource = (type_name(kind), name(&resource.resource_name));
-            recorder.record((Update, "alter the configs of"), resource, joined(configs), code);
-        }
-    }
+fn replacement(resource_type: i8, config: &alter_configs::AlterableConfig) -> String {
+    setting(resource_type, &config.name, "=", config.value.as_deref())
+}
+
+fn alteration(resource_type: i8, config: &incremental_alter_configs::AlterableConfig) -> String {
+    let operator = match config.config_operation {
+        1 => return format!("{:.200} deleted", &*config.name),
+        2 => "+=",
+        3 => "-=",
+        _ => "=",
+    };
+    setting(resource_type, &config.name, operator, config.value.as_deref())
 }
 
 impl Audited for UpdateFeaturesRequest {

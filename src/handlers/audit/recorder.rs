@@ -133,7 +133,6 @@ impl Recorder {
 }
 
 /// The error codes of a response, by a name and a number such as a partition.
-#[derive(Default)]
 pub(super) struct Codes {
     whole: i16,
     by_key: BTreeMap<(String, i32), i16>,

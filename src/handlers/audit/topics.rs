@@ -47,7 +47,6 @@ impl Audited for CreateTopicsRequest {
 impl Audited for DeleteTopicsRequest {
     fn record(&self, response: Option<&Self::Response>, recorder: &mut Recorder) {
         let name = |name: Option<&str>, id| recorder.topic(name.unwrap_or_default(), id);
-        // The response names a topic that was given by an id which this node did not know yet.
         let results = response.iter().flat_map(|it| &it.responses);
         let results =
             results.map(|it| (name(it.name.as_deref(), it.topic_id), Some(it.error_code)));
