@@ -149,6 +149,8 @@ async fn tail_after_two_elections(fetched: SourceRecords) -> Cluster {
         cluster.publish();
         cluster.until_leading(leader).await;
         if leader == 2 {
+            // Until then it cannot empty its log for a gap, and has its fetcher ask again.
+            eventually("the commit", || cluster.log_on(2).high_watermark() == Offset(1)).await;
             mirror(&cluster, 2, &fetched).await.unwrap();
             cluster.until_same(&[2, 3]).await;
         }
