@@ -25,6 +25,7 @@ use crate::raft::contacts::Contacts;
 use crate::raft::history::History;
 use crate::raft::lease::Lease;
 use crate::raft::network::PeerNetwork;
+use crate::raft::state_machine::PastMembers;
 use crate::raft::types::{MemberNode, Metrics, Raft, address};
 use crate::reach::Standing;
 use crate::reported_times::ReportedTimes;
@@ -98,6 +99,7 @@ pub struct Controller {
     pub(super) raft_network: PeerNetwork,
     pub(super) lease: Arc<Lease>,
     pub(super) history: Arc<History>,
+    pub(super) past_members: watch::Receiver<PastMembers>,
     pub(super) unconfirmed: Arc<Unconfirmed>,
     /// This node's requests to its witnesses (`pulse`), and its answers as a witness (`vouching`).
     pub(super) pulse: Pulse,

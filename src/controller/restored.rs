@@ -23,6 +23,14 @@ impl Controller {
         self.history.began_empty
     }
 
+    /// Waits until a node that began without metadata is a member. True if its id had another directory before.
+    pub async fn has_replaced_its_directory(&self) -> bool {
+        let (itself, mut past) =
+            ((self.itself.node_id, self.directory_id()), self.past_members.clone());
+        let Ok(past) = past.wait_for(|past| past.contains(&itself)).await else { return true };
+        past.iter().any(|member| member.0 == itself.0 && *member != itself)
+    }
+
     /// Fails this node if it is the only voter, and a member has entries that it lacks.
     pub(super) fn fail_if_restored(&self) {
         let Some(lack) = self.history.lacks().pop() else { return };

@@ -223,7 +223,7 @@ impl Controller {
         let (mut store, mut state_machine) = open_store(log, &environment).await?;
         let history = History::open(directory.directory_id(), &mut store, &mut state_machine).await;
         let history = Arc::new(history.map_err(|error| StartError::Raft(error.to_string()))?);
-        let published = state_machine.published();
+        let (published, past_members) = (state_machine.published(), state_machine.past_members());
         let metadata: Arc<dyn MetadataSource> = published;
 
         let clock = Arc::clone(&environment.clock);
@@ -274,6 +274,7 @@ impl Controller {
             raft_network: network,
             lease,
             history,
+            past_members,
             unconfirmed: Arc::default(),
             own_address: address(&itself),
             itself,

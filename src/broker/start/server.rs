@@ -32,7 +32,7 @@ use ottla_net::requester::{Caller, Requester};
 use ottla_net::server::Server as NetServer;
 use ottla_net::transport::CallerNetwork;
 use ottla_net::{HostPort, Network};
-use ottla_node::audit::{AuditLog, AuditParts};
+use ottla_node::audit::{AuditLog, AuditParts, Past};
 use ottla_node::background::balancer::Balancer;
 use ottla_node::background::internal_topics::InternalTopics;
 use ottla_node::bootstrap_file::BootstrapFile;
@@ -181,8 +181,8 @@ impl Server {
         let (controller, clock) = (Arc::clone(&server.controller), Arc::clone(&server.clock));
         server.tasks.spawn(notices.deliver(controller, clock));
         server.balance(&seams);
-        server.send_audit_events();
         server.serve(bound, &seams, &plain_network, bucket.as_ref())?;
+        server.send_audit_events();
         server.watch_failures();
         server.bootstrap(file, seams);
         Ok(server)
@@ -233,6 +233,14 @@ impl Server {
     fn send_audit_events(&mut self) {
         if let Some(audit) = self.audit.clone() {
             self.tasks.spawn(Arc::clone(&audit).keep());
+            let (controller, directories) =
+                (Arc::clone(&self.controller), self.directories.clone());
+            let broker = self.broker_state();
+            self.tasks.spawn(Arc::clone(&audit).compare_with_cluster(
+                controller,
+                directories,
+                broker,
+            ));
             self.tasks.spawn(audit.send(self.own_client("ottla-audit")));
         }
     }
@@ -463,7 +471,7 @@ impl Server {
         }
         self.net.shutdown(DRAIN).await;
         if let Some(audit) = &self.audit {
-            audit.close().await;
+            audit.flush().await;
         }
         if let Some(broker) = &self.broker {
             broker.replicas.stop().await;
@@ -475,6 +483,11 @@ impl Server {
             } else if let Err(error) = directory.close().await {
                 tracing::error!(path = %directory.path().display(), %error, "the directory could not be closed: it is checked at the next start");
             }
+        }
+        if let Some(audit) = &self.audit {
+            let directory = Arc::clone(&self.directories.metadata);
+            let shutdown_id = offload(&*self.offload, move || directory.shutdown_id()).await;
+            audit.close(shutdown_id.unwrap_or_default()).await;
         }
         tracing::info!("stopped");
     }
@@ -489,6 +502,7 @@ async fn open_audit_log(
     let parts = AuditParts {
         node_id: config.node_id,
         directory: directories.metadata.path().to_owned(),
+        past: Past::of(directories, controller),
         metadata: controller.metadata(),
     };
     let (is_enabled, own_seams) = (config.audit.is_enabled, seams.clone());

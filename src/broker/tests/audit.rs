@@ -24,6 +24,7 @@ use ottla_protocol::messages::*;
 use ottla_protocol::{ApiKey, Request, own};
 use ottla_record::BatchBuilder;
 use ottla_security::audit::{AuditEvent, AuditFilter, AuditResult, Category};
+use ottla_storage::{Disk, MemoryDisk};
 use ottla_types::{ErrorCode, NodeId, Offset, TimestampMs, TopicPartition};
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -383,13 +384,14 @@ async fn super_user_can_neither_write_nor_shorten_nor_delete_the_audit_log() {
     node.stop().await;
 }
 
+const SHARED: &str = "controller.listener.names=CONTROLLER\ncontroller.quorum.voters=9@1:9093\nlog.dirs=/one\n\
+    super.users=User:ANONYMOUS\noffsets.topic.replication.factor=1\n\
+    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n";
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn controller_keeps_its_events_over_a_restart_until_there_is_a_broker() {
-    let shared = "controller.listener.names=CONTROLLER\ncontroller.quorum.voters=9@1:9093\nlog.dirs=/one\n\
-        super.users=User:ANONYMOUS\noffsets.topic.replication.factor=1\n\
-        authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n";
     let text =
-        format!("{shared}process.roles=controller\nnode.id=9\nlisteners=CONTROLLER://1:9093\n");
+        format!("{SHARED}process.roles=controller\nnode.id=9\nlisteners=CONTROLLER://1:9093\n");
     let machine = seams();
     let start =
         || Server::start(BrokerConfig::load(&text, &[], |_| None).unwrap(), machine.clone());
@@ -404,7 +406,7 @@ async fn controller_keeps_its_events_over_a_restart_until_there_is_a_broker() {
 
     let controller = start().await.unwrap();
     let config = format!(
-        "{shared}process.roles=broker\nnode.id=1\nlisteners=PLAINTEXT://1:9092\nottla.audit.retention.ms=90\n"
+        "{SHARED}process.roles=broker\nnode.id=1\nlisteners=PLAINTEXT://1:9092\nottla.audit.retention.ms=90\n"
     );
     let broker =
         Node::start_from(Seams { network: Arc::clone(&machine.network), ..seams() }, &config).await;
@@ -418,4 +420,61 @@ async fn controller_keeps_its_events_over_a_restart_until_there_is_a_broker() {
     );
     broker.stop().await;
     controller.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_start_that_may_follow_unrecorded_events_has_a_gap() {
+    let machine = seams();
+    let listeners = "listeners=PLAINTEXT://1:9092,CONTROLLER://1:9093";
+    let shared = SHARED.replace("=9@", "=1@");
+    let text = format!("{shared}process.roles=broker,controller\nnode.id=1\n{listeners}");
+    let first = Node::start_from(machine.clone(), &text).await;
+    // So the topic is on the first broker.
+    error_of(&first.connect().await, setting((4, ""), "max.connections", "400"), 1).await;
+    events_until(&first, |_| true).await;
+    let (runs, mut gaps) = (std::cell::Cell::new(0), 0);
+    // Returns the gaps of the topic up to a change on this run of the second broker.
+    let run = async |seams: &Seams, settings: &str| {
+        let text = format!(
+            "{shared}process.roles=broker\nnode.id=2\nlisteners=PLAINTEXT://1:9094\n{settings}"
+        );
+        let second = Node::start_from(seams.clone(), &text).await;
+        let (address, options) = (HostPort::new("1", 9094), ClientOptions::default());
+        let connection = Connection::connect(&*seams.network, &address, options).await.unwrap();
+        let limit = (500 + runs.replace(runs.get() + 1)).to_string();
+        error_of(&connection, setting((4, ""), "max.connections", &limit), 1).await;
+        drop(connection);
+        second.stop().await;
+        let is_last = |it: &AuditEvent| !settings.is_empty() || it.details.ends_with(&limit);
+        let events = events_until(&first, is_last).await.into_iter();
+        events.filter(|it| it.category == Category::Gap).map(|it| it.details).collect::<Vec<_>>()
+    };
+    let mut expect = |found: Vec<String>, why: &str| {
+        gaps += usize::from(!why.is_empty());
+        assert_eq!(found.len(), gaps, "{found:?}");
+        assert!(found.last().is_none_or(|last| last.contains(why)), "{found:?}");
+    };
+    let (disk, spool) = (MemoryDisk::new(), std::path::Path::new("/one/ottla-audit-spool"));
+    let network = Arc::clone(&machine.network);
+    let own = Seams { network: Arc::clone(&network), disk: Arc::new(disk.clone()), ..seams() };
+    expect(run(&own, "").await, "");
+    expect(run(&own, "").await, "");
+
+    // 0.3.0 leaves the file as it is.
+    let closed = disk.read(spool).unwrap();
+    run(&own, "ottla.audit.enable=false").await;
+    disk.write_atomic(spool, &closed).unwrap();
+    expect(run(&own, "").await, "node 2 may have run without the audit log");
+
+    disk.remove_file(spool).unwrap();
+    expect(run(&own, "").await, "node 2 has run without the audit log until now");
+
+    let snapshot = Seams { network: Arc::clone(&network), disk: Arc::new(disk.copy()), ..seams() };
+    expect(run(&own, "").await, "");
+    expect(run(&snapshot, "").await, "node 2 has an old copy");
+
+    let empty = Seams { network, ..seams() };
+    expect(run(&empty, "").await, "node 2 has a new disk");
+    expect(run(&empty, "").await, "");
+    first.stop().await;
 }

@@ -45,6 +45,9 @@ pub(super) fn check_configs<'a>(
     mut changed: impl Iterator<Item = (&'a str, Option<&'a str>)>,
     least_ms: i64,
 ) -> Result<(), ControllerRefusal> {
+    if name != AUDIT {
+        return Ok(());
+    }
     let least =
         length(least_ms).min(read(now.get(RETENTION).map(String::as_str)).unwrap_or(u64::MAX));
     let is_allowed = changed.all(|(key, value)| match key {

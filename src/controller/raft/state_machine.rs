@@ -1,6 +1,7 @@
 //! Applies committed entries to the metadata image and publishes it. The image is only in memory;
 //! after a start it is rebuilt from the newest snapshot and the committed entries after it.
 
+use std::collections::BTreeSet;
 use std::io::Cursor;
 use std::sync::Arc;
 
@@ -17,7 +18,7 @@ use crate::raft::types::{
     StoredMembership, TypeConfig,
 };
 use ottla_metadata::{Image, MetadataRecord, MetadataSource};
-use ottla_types::{DirectoryId, Offset, Random, watch};
+use ottla_types::{DirectoryId, NodeId, Offset, Random, watch};
 
 /// The committed image as the rest of the broker reads it.
 #[derive(Debug)]
@@ -56,8 +57,12 @@ pub struct StateMachine {
     /// Held while a snapshot is read, or replaced by a newer one.
     snapshot_turn: Arc<tokio::sync::Mutex<()>>,
     covered: watch::Sender<Covered>,
+    past_members: watch::Sender<PastMembers>,
     random: Arc<dyn Random>,
 }
+
+/// The members of all configurations that this process has applied.
+pub type PastMembers = BTreeSet<(NodeId, DirectoryId)>;
 
 #[derive(Debug, Default)]
 struct Folded {
@@ -98,6 +103,7 @@ impl StateMachine {
             snapshots,
             snapshot_turn: Arc::default(),
             covered,
+            past_members: watch::Sender::new(PastMembers::new()),
             random,
         })
     }
@@ -109,6 +115,15 @@ impl StateMachine {
     /// Returns a receiver that follows what the snapshots on the disk cover.
     pub fn covered(&self) -> watch::Receiver<Covered> {
         self.covered.subscribe()
+    }
+
+    pub fn past_members(&self) -> watch::Receiver<PastMembers> {
+        self.past_members.subscribe()
+    }
+
+    fn note_members(&self, folded: &Folded) {
+        let members = folded.membership.nodes().map(|(id, node)| (node.node_id, *id));
+        self.past_members.send_modify(|past| past.extend(members));
     }
 
     fn covers(&self, end: Option<LogId>) {
@@ -193,10 +208,14 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let mut outcomes = Vec::new();
         for entry in entries {
             let log_id = *entry.get_log_id();
+            let is_membership = matches!(entry.payload, EntryPayload::Membership(_));
             let outcome = folded.apply(entry).map_err(|error| {
                 tracing::error!("metadata entry {} cannot be applied: {error}", log_id.index);
                 StorageError::from(StorageIoError::apply(log_id, error))
             })?;
+            if is_membership {
+                self.note_members(&folded);
+            }
             outcomes.push(outcome);
         }
         self.published.publish(&folded.image);
@@ -228,6 +247,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         self.covers(meta.last_log_id);
         let mut folded = self.folded.lock();
         *folded = Folded::from_snapshot(meta.clone(), image);
+        self.note_members(&folded);
         self.published.publish(&folded.image);
         Ok(())
     }

@@ -316,6 +316,13 @@ impl Markers {
         Ok(())
     }
 
+    /// Tells this clean-shutdown marker from any other, and from its copies where the file system can.
+    pub(crate) fn clean_shutdown_id(&self) -> Option<u64> {
+        let path = self.directory.join(CLEAN_SHUTDOWN);
+        let modified = || Some(self.disk.modified(&path).ok()??.0.cast_unsigned());
+        self.disk.origin(&path).ok()?.born.or_else(modified)
+    }
+
     fn read_running(&self) -> Option<RunningMarker> {
         let content = self.disk.read(&self.directory.join(RUNNING)).ok()?;
         // An unreadable marker proves nothing, and no clean shutdown either.

@@ -137,8 +137,10 @@ pub struct LogDirectory {
     /// Logs waiting to be created.
     pub(crate) creations: Arc<Gathering<NewLog, Made>>,
     pub(crate) previous_run: PreviousRun,
+    previous_shutdown: Option<u64>,
     /// See [`LogDirectory::is_old_copy`].
     pub(crate) is_old_copy: AtomicBool,
+    was_old_copy: AtomicBool,
     /// See [`LogDirectory::restore_marker`].
     pub(crate) was_restored: bool,
     pub(crate) broker_epoch: Mutex<BrokerEpoch>,
@@ -200,6 +202,17 @@ impl LogDirectory {
             return self.previous_run.damaged();
         }
         self.previous_run
+    }
+
+    /// Identifies the clean shutdown before this run. It is what [`Self::shutdown_id`] was then, unless the directory
+    /// is a copy, or another process has used it since.
+    pub fn previous_shutdown_id(&self) -> Option<u64> {
+        self.previous_shutdown
+    }
+
+    /// Identifies this run's clean shutdown, once the directory is closed. Blocks on the disk.
+    pub fn shutdown_id(&self) -> Option<u64> {
+        self.markers().clean_shutdown_id()
     }
 
     /// Durably notes the epoch under which this run is registered: if the process dies, its next

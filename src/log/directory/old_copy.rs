@@ -87,6 +87,7 @@ impl LogDirectory {
         let is_old_copy = is_found || noted.as_ref().is_some_and(|it| it.is_old_copy);
         self.is_old_copy.store(is_old_copy, Ordering::Release);
         if is_found {
+            self.was_old_copy.store(true, Ordering::Release);
             tracing::warn!(
                 path = %self.path().display(),
                 "this is an old copy, or one was used by mistake: the broker's last run had another copy of this \
@@ -114,6 +115,11 @@ impl LogDirectory {
     /// True if this is an old copy that may lack the logs of later replicas. Theirs must be stand-ins too.
     pub fn is_old_copy(&self) -> bool {
         self.is_old_copy.load(Ordering::Acquire)
+    }
+
+    /// True if this run's registration has shown that this is an old copy.
+    pub fn was_old_copy(&self) -> bool {
+        self.was_old_copy.load(Ordering::Acquire)
     }
 
     /// Ends [`Self::is_old_copy`]. Every replica of the directory must have its log.

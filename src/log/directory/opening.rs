@@ -57,6 +57,7 @@ pub(crate) fn open(
         boot_id: environment.boot_id.clone(),
     };
     let previous_run = markers.previous_run(is_new);
+    let previous_shutdown = markers.clean_shutdown_id();
     let cache_survived = markers.cache_survived();
     // Errors that refuse the whole directory must come before anything in it is changed.
     let read = read_catalog(&path, &environment, meta.directory_id)?;
@@ -112,7 +113,9 @@ pub(crate) fn open(
         futures: RwLock::new(futures),
         creations: Arc::default(),
         previous_run,
+        previous_shutdown,
         is_old_copy: false.into(),
+        was_old_copy: false.into(),
         was_restored,
         broker_epoch: Mutex::new(previous_run.intact_epoch().unwrap_or(BrokerEpoch::NONE)),
         checkpointing: Mutex::new(()),

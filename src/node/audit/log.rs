@@ -8,12 +8,13 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
+use super::gaps::{self, Past};
 use super::spool::{Spool, SpoolState};
 use crate::seams::Seams;
 use ottla_metadata::MetadataSource;
 use ottla_security::audit::{AuditEvent, Floods, Queue, Stored};
 use ottla_storage::{Offload, offload};
-use ottla_types::{Clock, NodeId, watch};
+use ottla_types::{Clock, NodeId, TimestampMs, watch};
 
 /// The longest time that a response, or a node that stops, waits for its events to be safe.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -24,6 +25,7 @@ pub struct AuditParts {
     pub node_id: NodeId,
     /// The metadata directory.
     pub directory: PathBuf,
+    pub past: Past,
     pub metadata: Arc<dyn MetadataSource>,
 }
 
@@ -50,7 +52,9 @@ struct State {
     floods: Floods,
     queue: Queue,
     dropped: u64,
-    is_closed: bool,
+    /// The cluster has yet to show whether events of earlier runs are missing.
+    is_in_doubt: bool,
+    closed: Option<SpoolState>,
 }
 
 impl AuditLog {
@@ -82,9 +86,10 @@ impl AuditLog {
             }
             return Ok(None);
         }
-        let ((ended, since), events) = found.unwrap_or(((SpoolState::Closed, None), Vec::new()));
-        let mut state = State::default();
-        events.into_iter().for_each(|(event, stored)| state.queue.push(&event, stored));
+        let (heading, events) = found.unzip();
+        let why = gaps::at_start(heading.map(|(ended, _)| ended), parts.past);
+        let mut state = State { is_in_doubt: why.is_none(), ..State::default() };
+        events.into_iter().flatten().for_each(|(event, stored)| state.queue.push(&event, stored));
         let log = AuditLog {
             node_id: parts.node_id,
             run: seams.random.unique_bits(),
@@ -97,23 +102,25 @@ impl AuditLog {
             awaited: watch::Sender::new(0),
             settled: watch::Sender::new(0),
         };
-        let why = match ended {
-            SpoolState::Closed => None,
-            SpoolState::Open => Some(
-                "did not stop in order: its last counts, and requests under way, may be missing",
-            ),
-            SpoolState::Off => Some("has run without the audit log"),
-            SpoolState::Damaged => Some("found its file of unsent events damaged"),
-        };
         if let Some(why) = why {
-            let gap = AuditEvent::gap(format!("node {} {why}", log.node_id));
-            log.push(
-                &mut log.state.lock(),
-                AuditEvent { at: log.clock.wall(), repeats: since.map(|it| (0, it)), ..gap },
-            );
+            log.push_gap(&mut log.state.lock(), why, heading.and_then(|(_, since)| since));
         }
         log.save();
         Ok(Some(Arc::new(log)))
+    }
+
+    /// Takes what the cluster has shown about this node's earlier runs: why events of theirs may be missing.
+    pub(super) fn settle_past(&self, why: Option<&str>) {
+        let mut state = self.state.lock();
+        if let (true, Some(why)) = (std::mem::take(&mut state.is_in_doubt), why) {
+            self.push_gap(&mut state, why, None);
+        }
+    }
+
+    fn push_gap(&self, state: &mut State, why: &str, since: Option<TimestampMs>) {
+        let gap = AuditEvent::gap(format!("node {} {why}", self.node_id));
+        let (at, repeats) = (self.clock.wall(), since.map(|since| (0, since)));
+        self.push(state, AuditEvent { at, repeats, ..gap });
     }
 
     /// Records an event. Those that have changed nothing are counted together if they repeat. Returns its position
@@ -220,9 +227,17 @@ impl AuditLog {
     }
 
     /// Leaves the rest to the next start. No request may come after it.
-    pub async fn close(self: &Arc<Self>) {
+    pub async fn flush(self: &Arc<Self>) {
         self.push_counts(true);
-        self.state.lock().is_closed = true;
+        self.save_off_thread().await;
+    }
+
+    /// Notes that nothing is missing up to this clean shutdown of the metadata directory. Follows [`Self::flush`].
+    pub async fn close(self: &Arc<Self>, shutdown_id: Option<u64>) {
+        {
+            let mut state = self.state.lock();
+            state.closed = Some(SpoolState::Closed(shutdown_id.filter(|_| !state.is_in_doubt)));
+        }
         self.save_off_thread().await;
     }
 
@@ -235,9 +250,9 @@ impl AuditLog {
     fn save(&self) -> Option<Range<u64>> {
         let mut spool = self.spool.lock();
         let state = self.state.lock();
-        let (span, is_closed) = (state.queue.span(), state.is_closed);
+        let (span, closed) = (state.queue.span(), state.closed);
         // While the topic is away the queue only grows, and may get large.
-        let kept = spool.span.clone().filter(|saved| saved.start == span.start && !is_closed);
+        let kept = spool.span.clone().filter(|saved| saved.start == span.start && closed.is_none());
         let events = state.queue.read(kept.as_ref().map_or(0, |it| it.end), usize::MAX);
         // A crash loses what is only counted, so its gap begins there.
         let counted = [state.floods.counting_since(), state.queue.missing_since()];
@@ -246,8 +261,9 @@ impl AuditLog {
         match kept {
             Some(_) if events.is_empty() => {}
             Some(_) => spool.append(&events, span.clone()),
-            None if is_closed => spool.replace((SpoolState::Closed, since), &events, span.clone()),
-            None => spool.replace((SpoolState::Open, since), &events, span.clone()),
+            None => {
+                spool.replace((closed.unwrap_or(SpoolState::Open), since), &events, span.clone());
+            }
         }
         raise(&self.settled, span.end);
         spool.span.clone()
@@ -278,7 +294,8 @@ mod tests {
 
     fn open(disk: &MemoryDisk, is_enabled: bool) -> Option<Arc<AuditLog>> {
         let (node_id, metadata) = (NodeId(1), Arc::new(Seen::default()));
-        let parts = AuditParts { node_id, directory: "/".into(), metadata };
+        let past = Past { has_run: false, shutdown_id: Some(7) };
+        let parts = AuditParts { node_id, directory: "/".into(), past, metadata };
         AuditLog::open(is_enabled, parts, &Seams { disk: Arc::new(disk.clone()), ..seams() })
             .unwrap()
     }
@@ -329,7 +346,12 @@ mod tests {
             log.record(event("a", AuditResult::Denied));
         }
         log.remove_oldest(1);
-        log.close().await;
+        log.flush().await;
+        log.close(Some(7)).await;
+        let in_doubt = queued(&open(&disk.copy(), true).unwrap());
+        assert_eq!(in_doubt, ["4 a", "0 node 1 may have run w"]);
+        log.settle_past(None);
+        log.close(Some(7)).await;
         assert_eq!(queued(&open(&disk.copy(), true).unwrap()), ["4 a"]);
 
         let (off, damaged) = (disk.copy(), disk.copy());

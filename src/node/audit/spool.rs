@@ -1,6 +1,5 @@
 //! The file in the metadata directory with the audit events that the topic may not have yet: a line with its state
-//! and a time,
-//! then one event in each line.
+//! and a time, then one event in each line.
 
 use std::io::{self, IoSlice};
 use std::ops::Range;
@@ -16,8 +15,8 @@ const FILE: &str = "ottla-audit-spool";
 /// How the run that wrote the file has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum SpoolState {
-    /// In order: the file has all its events.
-    Closed,
+    /// In order: the file has all its events. It names the directory's clean shutdown.
+    Closed(Option<u64>),
     /// It has not, or not in order.
     Open,
     /// The node has run without the audit log since.
@@ -26,12 +25,13 @@ pub(super) enum SpoolState {
 }
 
 impl SpoolState {
-    fn line(self) -> &'static str {
+    fn line(self, TimestampMs(at): TimestampMs) -> String {
         match self {
-            SpoolState::Closed => "closed",
-            SpoolState::Open => "open",
-            SpoolState::Off => "off",
-            SpoolState::Damaged => "damaged",
+            SpoolState::Closed(Some(shutdown)) => format!("closed {at} {shutdown}"),
+            SpoolState::Closed(None) => format!("closed {at}"),
+            SpoolState::Open => format!("open {at}"),
+            SpoolState::Off => format!("off {at}"),
+            SpoolState::Damaged => format!("damaged {at}"),
         }
     }
 }
@@ -39,7 +39,7 @@ impl SpoolState {
 /// An event with its stored form.
 pub(super) type Spooled = (AuditEvent, Arc<str>);
 
-/// The state, and the time since which events may be missing if it is not [`SpoolState::Closed`].
+/// The state, and the time since which events may be missing.
 pub(super) type Heading = (SpoolState, Option<TimestampMs>);
 
 pub(super) struct Spool {
@@ -69,12 +69,13 @@ impl Spool {
                 None => others.push(line),
             }
         }
-        let (first, at) = others.first().and_then(|it| it.split_once(' ')).unwrap_or_default();
-        let state = match others.len() {
+        let mut words = others.first().copied().unwrap_or_default().split(' ');
+        let [first, at, shutdown] = [(); 3].map(|()| words.next().unwrap_or_default());
+        let state = match (first, others.len()) {
             // A crash may tear the last append.
-            _ if first == SpoolState::Open.line() => SpoolState::Open,
-            1 if first == SpoolState::Closed.line() => SpoolState::Closed,
-            1 if first == SpoolState::Off.line() => SpoolState::Off,
+            ("open", _) => SpoolState::Open,
+            ("closed", 1) => SpoolState::Closed(shutdown.parse().ok()),
+            ("off", 1) => SpoolState::Off,
             _ => SpoolState::Damaged,
         };
         Ok(Some(((state, at.parse().ok().map(TimestampMs)), events)))
@@ -87,7 +88,7 @@ impl Spool {
         events: &[Arc<str>],
         span: Range<u64>,
     ) {
-        let text = format!("{} {}\n{}", state.line(), at.0, lines(events));
+        let text = format!("{}\n{}", state.line(at), lines(events));
         self.note(self.disk.write_private(&self.path, text.as_bytes()), span);
     }
 
