@@ -59,6 +59,8 @@ pub struct BrokerConfig {
     pub metadata_log_dir: PathBuf,
     /// `num.recovery.threads.per.data.dir`; none: one for each core.
     pub recovery_threads: Option<usize>,
+    /// `ottla.log.syncs.per.second`
+    pub syncs_per_second: u32,
     /// `broker.rack`
     pub rack: Option<String>,
     /// `num.partitions`
@@ -219,6 +221,7 @@ impl BrokerConfig {
             recovery_threads: values
                 .explicit(RECOVERY_THREADS)
                 .map(|_| review.number(RECOVERY_THREADS)),
+            syncs_per_second: review.number("ottla.log.syncs.per.second"),
             rack: values.explicit("broker.rack").map(str::to_owned),
             num_partitions: review.number("num.partitions"),
             default_replication_factor: review.number("default.replication.factor"),

@@ -66,8 +66,8 @@ pub static KEYS: &[Key] = key_table! {
     "follower.replication.throttled.rate" Long(0, MAX_LONG), Some("9223372036854775807"), ClusterWide,
         "The bytes a second that replicas of this broker get from their leaders, if a topic names them in follower.replication.throttled.replicas and they are not in sync.";
     "group.consumer.assignment.interval.ms" Int(0, MAX_INT), Some("1000"), ClusterWide,
-        "For so long after an assignment a consumer group gathers changes for the next one; not while \
-         partitions are nobody's.";
+        "For so long after an assignment a consumer group gathers changes for the next one. Partitions \
+         without an owner wait at most 10 ms for each hundred members.";
     "group.consumer.assignors" List(&["uniform", "range", UNIFORM_ASSIGNOR, RANGE_ASSIGNOR]),
         Some("uniform,range"), ReadOnly,
         "The assignors that groups of the consumer protocol may choose; the first is the default.";
@@ -296,6 +296,8 @@ pub static KEYS: &[Key] = key_table! {
         "Whether the console and its API refuse every change.";
     "ottla.log.format" Text(&["text", "json"]), Some("text"), ReadOnly,
         "How the node's own log is written: text, or json, one object a line.";
+    "ottla.log.syncs.per.second" Int(1, MAX_INT), Some("40"), ReadOnly,
+        "How many logs of one log directory are synced a second in the background. Logs with 512 KiB of unsynced records, flush.messages and flush.ms do not wait for it.";
     "ottla.queued.max.response.bytes" Long(0, MAX_LONG), Some("33554432"), ReadOnly,
         "How much memory holds large responses, compressed, until their clients read them.";
     "ottla.quorum.replace.after.ms" Int(0, MAX_INT), Some("60000"), ReadOnly,

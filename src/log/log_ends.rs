@@ -1,6 +1,8 @@
 //! The ends of a directory's logs, in a file in the machine's memory (rule `unclean`). The running marker's stamp
-//! shows a rollback only once it has risen after the snapshot. Until then, a log that ends too early shows it.
+//! shows a rollback only once it has risen after the snapshot. Until then, a log that ends too early shows it. It also
+//! shows that a file has lost records which no checkpoint has noted yet.
 
+use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
@@ -83,12 +85,17 @@ pub(crate) fn path_beside(stamp_path: &std::path::Path) -> PathBuf {
     stamp_path.with_extension("ends")
 }
 
-/// Returns the entries that `last_stamp` does not cover yet. An entry's stamp may be one behind the marker's.
-pub(crate) fn recent(
-    content: &[u8],
-    last_stamp: i64,
-) -> impl Iterator<Item = (TopicIdPartition, Offset)> {
-    content.chunks_exact(ENTRY_BYTES).filter_map(move |entry| {
+/// The end of a log after its last change.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct NotedEnd {
+    pub(crate) end: Offset,
+    /// True if the last stamp does not cover the change yet.
+    pub(crate) is_recent: bool,
+}
+
+/// Returns the last entry of each log. An entry's stamp may be one behind the marker's.
+pub(crate) fn noted(content: &[u8], last_stamp: i64) -> BTreeMap<TopicIdPartition, NotedEnd> {
+    let entries = content.chunks_exact(ENTRY_BYTES).filter_map(|entry| {
         let (stamp, entry) = entry.split_first_chunk()?;
         let (topic_id, entry) = entry.split_first_chunk()?;
         let (partition, entry) = entry.split_first_chunk()?;
@@ -96,8 +103,12 @@ pub(crate) fn recent(
             topic_id: TopicId(Uuid::from_bytes(*topic_id)),
             partition: PartitionId(i32::from_be_bytes(*partition)),
         };
-        let end = Offset(i64::from_be_bytes(*entry.first_chunk()?));
-        let is_recent = i64::from_be_bytes(*stamp) >= last_stamp.saturating_sub(1);
-        (is_recent && end > Offset::ZERO).then_some((log, end))
-    })
+        Some((i64::from_be_bytes(*stamp), log, Offset(i64::from_be_bytes(*entry.first_chunk()?))))
+    });
+    let mut entries: Vec<_> = entries.collect();
+    // A replica that has left and come back has two.
+    entries.sort_by_key(|(stamp, ..)| *stamp);
+    let is_recent = |stamp| stamp >= last_stamp.saturating_sub(1);
+    let noted = |(stamp, log, end)| (log, NotedEnd { end, is_recent: is_recent(stamp) });
+    entries.into_iter().map(noted).collect()
 }

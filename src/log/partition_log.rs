@@ -16,6 +16,7 @@ use tokio::sync::Semaphore;
 use crate::catalog_gate::CatalogGate;
 use crate::directory::free_space::Room;
 use crate::error::StorageError;
+use crate::flush::budget::SyncBudget;
 use crate::flush::flush_timers::FlushTimers;
 use crate::flush::progress::{Flushes, NameSyncs};
 use crate::integrity::finding::Rot;
@@ -110,6 +111,7 @@ pub struct DirectoryShared {
     pub(crate) offload: Arc<dyn Offload>,
     pub(crate) gate: CatalogGate,
     pub(crate) flush_timers: FlushTimers<Log>,
+    pub(crate) sync_budget: Mutex<SyncBudget>,
     /// The logs at which the next checkpoint has to look, each once.
     pub(crate) changed: Mutex<Vec<Weak<Log>>>,
     /// The logs that the catalog has, and whose folders were missing at the start.
@@ -374,6 +376,8 @@ impl Log {
             header_warnings: HeaderWarnings::default(),
             attached: ArcSwap::default(),
         });
+        // An earlier replica of the partition may have left a later end there.
+        log.set_log_end(log_end);
         log.note_change();
         log
     }
@@ -421,7 +425,11 @@ impl Log {
     /// Replaces the configuration; the next append obeys it.
     pub fn set_config(&self, config: TopicConfig) {
         let is_tiered = config.remote.is_enabled;
-        self.config.store(Arc::new(config));
+        let config = Arc::new(config);
+        if self.config.swap(Arc::clone(&config)).flush_interval != config.flush_interval {
+            // The timer of the earlier `flush.ms` may be far off.
+            self.flushes.is_timed.store(false, Ordering::Release);
+        }
         if !is_tiered {
             self.set_tiered_end(None);
         }

@@ -12,6 +12,7 @@ use tokio::sync::Semaphore;
 use crate::catalog_gate::CatalogGate;
 use crate::directory::free_space::{RESERVE, Room};
 use crate::error::StorageError;
+use crate::flush::budget::{DEFAULT_SYNCS_PER_SECOND, SyncBudget};
 use crate::flush::flush_timers::FlushTimers;
 use crate::known::salvageable::SALVAGEABLE;
 use crate::log_ends::LogEnds;
@@ -59,6 +60,7 @@ impl DirectoryShared {
             offload,
             gate: CatalogGate::new(catalog),
             flush_timers: FlushTimers::default(),
+            sync_budget: Mutex::new(SyncBudget::new(DEFAULT_SYNCS_PER_SECOND)),
             changed: Mutex::default(),
             gone: Mutex::default(),
             streaming: Semaphore::new(cores().div_ceil(2)),

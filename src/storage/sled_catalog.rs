@@ -94,7 +94,9 @@ impl SledCatalog {
                 CatalogChange::Delete(key) => batch.remove(key.as_slice()),
             }
         }
-        self.call(|database| database.apply_batch(batch))
+        self.call(|database| database.apply_batch(batch))?;
+        collect_garbage(changes.len());
+        Ok(())
     }
 
     /// Applies a large batch that has been written to its own file, part by part, then removes the
@@ -206,6 +208,15 @@ impl Catalog for SledCatalog {
     fn flush(&self) -> Result<(), CatalogError> {
         let changed_bytes = *self.changed_bytes.lock();
         self.sync(changed_bytes)
+    }
+}
+
+/// sled copies a page for each change, and leaves the old one to crossbeam. That frees some 500 objects in every 128th
+/// call of sled, and a batch is one call: the garbage of large batches would pile up.
+fn collect_garbage(changes: usize) {
+    // Garbage is free two epochs later, and each round advances one.
+    for _ in 0..2 + changes / 64 {
+        crossbeam_epoch::pin().flush();
     }
 }
 

@@ -524,8 +524,11 @@ impl Options {
         let streams = self.streams.as_ref().map(StreamsPlan::properties).unwrap_or_default();
         let leaks = if self.looks_for_leaks { leaks::PROPERTIES } else { "" };
         let table = if self.plan.compacts { table::PROPERTIES } else { "" };
+        // Few logs then wait for their checkpoints, as thousands would.
+        let is_thrifty = mix(self.seed ^ 0x5b9c).is_multiple_of(2);
+        let syncs = if is_thrifty { "ottla.log.syncs.per.second=1\n" } else { "" };
         format!(
-            "{table}{flush}{rolls}{hasty}{slowly}{rules}{balance}{queue}{tiering}{streams}{leaks}"
+            "{table}{flush}{syncs}{rolls}{hasty}{slowly}{rules}{balance}{queue}{tiering}{streams}{leaks}"
         )
     }
 }

@@ -78,6 +78,7 @@ pub(crate) async fn open(
             ),
             Err(error) => tracing::warn!("{error}"),
         }
+        directory.set_sync_budget(config.syncs_per_second);
         directory.start_checkpoints();
     }
     Ok(Directories { metadata, data, unopened })

@@ -5,15 +5,16 @@
 //! mount. So the marker has a stamp that keeps rising, and a file in the machine's memory has the same.
 //! Without that file, nothing shows that the marker is the run's last one.
 
+use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::error::StorageError;
-use crate::log_ends::{self, LogEnds};
+use crate::log_ends::{self, LogEnds, NotedEnd};
 use crate::stored::format::{RunningMarker, from_checked_bytes, to_checked_bytes};
 use ottla_storage::{Disk, OpenMode, Origin};
-use ottla_types::{BrokerEpoch, DirectoryId, Offset, TopicIdPartition};
+use ottla_types::{BrokerEpoch, DirectoryId, TopicIdPartition};
 
 const RUNNING: &str = ".ottla_running";
 const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
@@ -126,11 +127,11 @@ impl Markers {
         );
     }
 
-    /// Returns the ends of the logs that the previous run changed since its last stamps.
-    pub(crate) fn recent_log_ends(&self) -> Vec<(TopicIdPartition, Offset)> {
-        let Some(last) = self.last_stamp() else { return Vec::new() };
+    /// Returns the ends of the logs that the previous run has changed.
+    pub(crate) fn noted_log_ends(&self) -> BTreeMap<TopicIdPartition, NotedEnd> {
+        let Some(last) = self.last_stamp() else { return BTreeMap::new() };
         let content = self.disk.read(&log_ends::path_beside(&self.stamp_path()));
-        log_ends::recent(&content.unwrap_or_default(), last).collect()
+        log_ends::noted(&content.unwrap_or_default(), last)
     }
 
     /// True if the marker may be where it was written. The page cache survives only while the file

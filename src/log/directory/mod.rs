@@ -72,7 +72,8 @@ use crate::directory::meta_properties::MetaProperties;
 use crate::directory::new_log::{Made, NewLog};
 use crate::error::{OpenError, StorageError};
 use crate::flush::CHECKPOINT_INTERVAL;
-use crate::flush::checkpoint::checkpoint;
+use crate::flush::budget::SyncBudget;
+use crate::flush::checkpoint::{checkpoint, checkpoint_due};
 use crate::flush::timed;
 use crate::known::names::{DirectoryName, NEST, NESTED_ROOT, discarded_name};
 use crate::partition_log::Log;
@@ -123,6 +124,13 @@ impl fmt::Debug for LogEnvironment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("LogEnvironment").field("disk", &self.disk).finish_non_exhaustive()
     }
+}
+
+/// The logs that a checkpoint syncs.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Scope {
+    All,
+    Due,
 }
 
 /// One data directory, locked for this process.
@@ -387,9 +395,13 @@ impl LogDirectory {
     /// Makes everything that was appended durable and notes that in the catalog. Also removes files
     /// that are due, and checks the room on the disk.
     pub async fn checkpoint(self: &Arc<Self>) -> Result<(), StorageError> {
+        self.checkpoint_off_thread(Scope::All).await
+    }
+
+    async fn checkpoint_off_thread(self: &Arc<Self>, scope: Scope) -> Result<(), StorageError> {
         let directory = Arc::clone(self);
         let job = move || {
-            directory.checkpoint_blocking()?;
+            directory.checkpoint_within(scope)?;
             directory.shared.keep_reserve();
             Ok(())
         };
@@ -398,6 +410,15 @@ impl LogDirectory {
 
     /// As [`LogDirectory::checkpoint`], on the caller's thread.
     pub fn checkpoint_blocking(&self) -> Result<(), StorageError> {
+        self.checkpoint_within(Scope::All)
+    }
+
+    /// Sets `ottla.log.syncs.per.second`.
+    pub fn set_sync_budget(&self, per_second: u32) {
+        *self.shared.sync_budget.lock() = SyncBudget::new(per_second);
+    }
+
+    pub(crate) fn checkpoint_within(&self, scope: Scope) -> Result<(), StorageError> {
         let _one_at_a_time = self.checkpointing.lock();
         if self.is_offline() {
             return self.shared.check_writable();
@@ -408,7 +429,10 @@ impl LogDirectory {
             .map_err(StorageError::io("sync", self.path()))
             .inspect_err(|error| self.shared.offline_if_failed(error))?;
         self.check_room()?;
-        checkpoint(&self.shared, &self.take_changed())?;
+        match scope {
+            Scope::All => checkpoint(&self.shared, &self.take_changed())?,
+            Scope::Due => checkpoint_due(&self.shared, self.take_changed())?,
+        }
         self.shared.empty_trash();
         self.remove_old_strays()
     }
@@ -436,7 +460,7 @@ impl LogDirectory {
         &self.shared.syncs
     }
 
-    /// Starts the task that checkpoints every [`CHECKPOINT_INTERVAL`], until [`Self::close`].
+    /// Starts the task that checkpoints what is due every [`CHECKPOINT_INTERVAL`], until [`Self::close`].
     pub fn start_checkpoints(self: &Arc<Self>) {
         let mut running = self.checkpoints.lock();
         if running.is_none() {
@@ -517,7 +541,7 @@ async fn checkpoint_regularly(directory: Weak<LogDirectory>, mut stopped: watch:
             _ = interval.tick() => {}
         }
         let Some(directory) = directory.upgrade() else { return };
-        match directory.checkpoint().await {
+        match directory.checkpoint_off_thread(Scope::Due).await {
             Ok(()) => {}
             Err(error @ StorageError::TooManyOpenFiles(_)) => {
                 tracing::warn!(path = %directory.path().display(), %error, "the checkpoint is not complete");

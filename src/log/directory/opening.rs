@@ -19,6 +19,7 @@ use crate::directory::room::make_room_to_start;
 use crate::directory::to_open::LogToOpen;
 use crate::directory::{LogDirectory, LogDirectoryOptions, LogEnvironment};
 use crate::error::{OpenError, StorageError};
+use crate::known::incidents::IncidentKind;
 use crate::known::names::{DirectoryName, METADATA_TOPIC, METADATA_TOPIC_ID, stray_name};
 use crate::moving::future::futures_found;
 use crate::partition_log::{Log, MissingLog};
@@ -97,13 +98,17 @@ pub(crate) fn open(
     let logs = recover_all(&shared, found, environment.recovery_threads, &damage)?;
     let futures = recover_all(&shared, futures, environment.recovery_threads, &damage)?;
     if matches!(previous_run, PreviousRun::ProcessDied { .. })
-        && lacks_last_appends(&markers, logs.values().chain(futures.values()))
+        && note_lost_appends(&shared, &markers, logs.values().chain(futures.values()))
     {
         ottla_types::reached!("log: a rollback is noticed by the ends of logs");
         markers.warn_of_rollback();
         damage.lost()?;
     }
     markers.keep_log_ends(&shared.log_ends);
+    // This run may be killed too before their checkpoint.
+    for log in logs.values().filter(|log| log.recovery_point() < log.log_end_offset()) {
+        log.set_log_end(log.log_end_offset());
+    }
     let previous_run = damage.previous_run();
     tracing::info!(path = %path.display(), logs = logs.len(), ?previous_run, "directory open");
     let directory = LogDirectory {
@@ -130,11 +135,31 @@ pub(crate) fn open(
     Ok(Arc::new(directory))
 }
 
-/// True if a log lacks what the previous run appended just before it was killed.
-fn lacks_last_appends<'a>(markers: &Markers, logs: impl Iterator<Item = &'a Arc<Log>>) -> bool {
-    let ends: BTreeMap<_, _> =
-        logs.map(|log| (log.topic_id_partition(), log.log_end_offset())).collect();
-    markers.recent_log_ends().iter().any(|(log, noted)| ends.get(log).is_none_or(|end| end < noted))
+/// Notes the logs that lack what the previous run appended before it was killed. Returns true if there are any.
+fn note_lost_appends<'a>(
+    shared: &DirectoryShared,
+    markers: &Markers,
+    logs: impl Iterator<Item = &'a Arc<Log>>,
+) -> bool {
+    let (mut ends, mut has_lost) = (markers.noted_log_ends(), false);
+    for log in logs {
+        let (end, noted) = (log.log_end_offset(), ends.remove(&log.topic_id_partition()));
+        if let Some(noted) = noted.filter(|noted| end < noted.end) {
+            has_lost = true;
+            let reason =
+                format!("the log ends at {end}, and had {} when the process ended", noted.end);
+            if !log.recovery().lost_below_recovery_point {
+                tracing::error!(log = %log.topic_partition(), "{reason}");
+                log.note_incident(IncidentKind::Lost, end, noted.end, 0, &reason);
+            }
+        }
+    }
+    for (name, missing) in shared.gone.lock().iter_mut() {
+        let id = TopicIdPartition { topic_id: missing.topic_id, partition: name.partition };
+        missing.end = ends.get(&id).map_or(missing.end, |noted| noted.end.max(missing.end));
+    }
+    // Those of earlier entries may have been deleted.
+    has_lost || ends.values().any(|noted| noted.is_recent && noted.end > Offset::ZERO)
 }
 
 /// Reads the directory's owner. A directory without one becomes this node's. Also returns whether

@@ -8,6 +8,8 @@ use std::sync::atomic::Ordering;
 
 use crate::error::StorageError;
 use crate::flush::SyncPlan;
+use crate::flush::budget::Unsynced;
+use crate::known::names::METADATA_TOPIC;
 use crate::known::producers::{Forgotten, ProducerState};
 use crate::known::transactions::AbortedTransaction;
 use crate::partition_log::{Log, Trimming, Writer};
@@ -15,10 +17,16 @@ use crate::segment::SegmentPoint;
 use crate::shared::DirectoryShared;
 use crate::stored;
 use ottla_storage::{CatalogBatch, share_out};
-use ottla_types::{LeaderEpoch, Offset, ProducerId};
+use ottla_types::{LeaderEpoch, Monotonic, Offset, ProducerId};
 
 /// Number of logs that are synced at a time. The other threads stay free for other work.
 const SYNCS_AT_A_TIME: usize = 4;
+
+/// A batch is closed once it has so many changes of producers. It takes some 300 bytes of memory for each.
+const PRODUCERS_AT_A_TIME: usize = 10_000;
+
+/// So many fit between two syncs of the catalog. More logs take turns.
+const HIGH_WATERMARKS_AT_A_TIME: usize = 800;
 
 /// A consistent snapshot of one log at the start of the checkpoint.
 struct Noted {
@@ -38,30 +46,108 @@ struct StoredNote {
     incidents: Option<u64>,
 }
 
-/// Checkpoints those of `logs` that need it. Blocks.
-pub(crate) fn checkpoint(shared: &DirectoryShared, logs: &[Arc<Log>]) -> Result<(), StorageError> {
-    let mut noted = Vec::new();
+/// The regular checkpoint. It takes those of `logs` that are due; the next one looks at the others again.
+pub(crate) fn checkpoint_due(
+    shared: &DirectoryShared,
+    logs: Vec<Arc<Log>>,
+) -> Result<(), StorageError> {
+    let (now, mut due, mut unsynced) = (shared.clock.monotonic(), Vec::new(), Vec::new());
     for log in logs {
-        if log.needs_checkpoint() {
-            noted.push(note(log));
-            // The next checkpoint sees if this one has stored everything.
-            log.note_change();
-        } else {
-            log.page_out_aborted(log.recovery_point());
+        match log.may_wait(now) {
+            Some(records) => unsynced.push((records, log)),
+            None => due.push(log),
         }
     }
+    let [chosen, waiting] = shared.sync_budget.lock().choose(unsynced, now);
+    for log in &waiting {
+        log.active().note_waiting();
+        log.note_change();
+    }
+    due.extend(chosen);
+    checkpoint(shared, &due)?;
+    store_high_watermarks(shared, waiting, now)
+}
+
+/// Stores the high watermarks of logs that are not synced yet. After a kill they tell which records were committed:
+/// consumers get those at once, and a truncation sets them aside.
+fn store_high_watermarks(
+    shared: &DirectoryShared,
+    mut logs: Vec<Arc<Log>>,
+    now: Monotonic,
+) -> Result<(), StorageError> {
+    logs.retain(|log| {
+        log.ends.stored_high_watermark.load(Ordering::Acquire) != log.high_watermark().0
+    });
+    logs.sort_by_cached_key(|log| *log.flushes.high_watermark_stored_at.lock());
+    logs.truncate(HIGH_WATERMARKS_AT_A_TIME);
+    let note = |log: Arc<Log>| {
+        *log.flushes.high_watermark_stored_at.lock() = now;
+        let writer = log.writer.lock();
+        let noted =
+            (log.cuts.load(Ordering::Acquire), writer.producers.forgotten(), log.high_watermark());
+        drop(writer);
+        (log, noted)
+    };
+    let mut noted: Vec<_> = logs.into_iter().map(note).collect();
+    if noted.is_empty() {
+        return Ok(());
+    }
+    let is_current = |log: &Log, cuts| {
+        log.cuts.load(Ordering::Acquire) == cuts && !log.is_closed.load(Ordering::Acquire)
+    };
+    durably(shared, |batch| {
+        noted.retain(|(log, (cuts, ..))| is_current(log, *cuts));
+        for (log, (_, forgotten, _)) in &noted {
+            let same = Offset(log.ends.stored_recovery_point.load(Ordering::Acquire));
+            stored::put_progress(batch, log, *forgotten, same);
+        }
+    })?;
+    for (log, (cuts, _, high_watermark)) in noted {
+        let _writer = log.writer.lock();
+        if is_current(&log, cuts) {
+            log.ends.stored_high_watermark.store(high_watermark.0, Ordering::Release);
+        }
+    }
+    Ok(())
+}
+
+fn durably<T>(
+    shared: &DirectoryShared,
+    fill: impl FnOnce(&mut CatalogBatch) -> T,
+) -> Result<T, StorageError> {
+    shared.gate.durably(fill).map_err(|error| {
+        shared.go_offline(&format!("catalog: {error}"));
+        StorageError::Catalog(error)
+    })
+}
+
+/// Checkpoints those of `logs` that need it. Blocks.
+pub(crate) fn checkpoint(shared: &DirectoryShared, logs: &[Arc<Log>]) -> Result<(), StorageError> {
+    let (mut noted, mut producers) = (Vec::new(), 0);
+    // The next checkpoint sees if this one has stored everything, also after a failure.
+    let (needing, others): (Vec<_>, Vec<_>) = logs.iter().partition(|log| log.needs_checkpoint());
+    needing.iter().for_each(|log| log.note_change());
+    others.iter().for_each(|log| log.page_out_aborted(log.recovery_point()));
+    for log in needing {
+        *log.flushes.waits_since.lock() = None;
+        let one = note(log);
+        producers += one.producers.len();
+        noted.push(one);
+        if producers >= PRODUCERS_AT_A_TIME {
+            store_all(shared, std::mem::take(&mut noted))?;
+            producers = 0;
+        }
+    }
+    store_all(shared, noted)
+}
+
+fn store_all(shared: &DirectoryShared, noted: Vec<Noted>) -> Result<(), StorageError> {
     let synced = sync_all(shared, noted)?;
     if synced.is_empty() {
         return Ok(());
     }
-    let stored = shared
-        .gate
-        .durably(|batch| synced.into_iter().map(|noted| put(batch, noted)).collect())
-        .map_err(|error| {
-            shared.go_offline(&format!("catalog: {error}"));
-            StorageError::Catalog(error)
-        });
-    let stored: Vec<Put> = stored?;
+    let stored: Vec<Put> =
+        durably(shared, |batch| synced.into_iter().map(|noted| put(batch, noted)).collect())?;
     for note in stored {
         match note {
             Put::Stored(stored) => publish(stored),
@@ -207,6 +293,25 @@ impl Log {
             publish(stored);
         }
         Ok(())
+    }
+
+    /// Returns the records behind the recovery point, if there are any and their checkpoint may wait.
+    fn may_wait(&self, now: Monotonic) -> Option<Unsynced> {
+        let (recovery_point, segments) = (self.recovery_point(), self.segments.load());
+        let is_urgent = self.topic_partition.topic.as_str() == METADATA_TOPIC
+            || self.ends.stored_high_watermark.load(Ordering::Acquire) < 0
+            // Recovery must not take records that were synced on request for a torn tail.
+            || self.flushed_offset() > recovery_point
+            || self.incidents.lock().is_unstored();
+        if recovery_point >= self.log_end_offset() || is_urgent || self.is_poisoned() {
+            return None;
+        }
+        let behind = segments.iter().rev().take_while(|it| it.next_offset() > recovery_point);
+        Some(Unsynced {
+            since: *self.flushes.waits_since.lock().get_or_insert(now),
+            size_bytes: behind.map(|segment| segment.unstored_bytes()).sum(),
+            has_sealed: segments.last().is_some_and(|it| it.base_offset() > recovery_point),
+        })
     }
 
     fn needs_checkpoint(&self) -> bool {

@@ -1,4 +1,4 @@
-//! Timers for syncs due to a `flush.ms` below the checkpoint's interval.
+//! Timers for syncs due to `flush.ms`.
 
 use std::collections::BTreeMap;
 use std::sync::Weak;

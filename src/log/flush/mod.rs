@@ -1,9 +1,10 @@
 //! Makes appended records durable: fdatasync of the dirty segments, shared by all callers that
 //! wait.
 //!
-//! - `checkpoint`: stores in the catalog what is durable
+//! - `checkpoint`: stores in the catalog what is durable; `budget`: which logs it syncs
 //! - `timed`: starts the syncs that `flush.ms` makes due, by `flush_timers`; `progress`: the syncs of a log
 
+pub(crate) mod budget;
 pub(crate) mod checkpoint;
 pub(crate) mod flush_timers;
 pub(crate) mod progress;
@@ -20,8 +21,10 @@ use ottla_storage::OffloadError;
 use ottla_topic_config::TopicConfig;
 use ottla_types::Offset;
 
-/// Interval between two checkpoints of the logs.
+/// Interval between two checkpoints of a directory. Each takes the logs that are due.
 pub const CHECKPOINT_INTERVAL: Duration = Duration::from_millis(500);
+/// A timer takes memory until it is due, also for a log that is deleted.
+const LONGEST_TIMER: Duration = Duration::from_secs(3_600);
 /// After this many syncs of one log in a row, other jobs get their turn on the thread.
 const FLUSHES_AT_A_TIME: usize = 8;
 /// The pause before a sync that lacked a file descriptor is tried again.
@@ -126,10 +129,9 @@ impl Log {
         if config.flush_messages.is_some_and(|messages| unsynced >= messages) {
             self.start_flush(log_end);
         } else if let Some(interval) = config.flush_interval
-            && interval < CHECKPOINT_INTERVAL
             && !self.flushes.is_timed.swap(true, Ordering::AcqRel)
         {
-            let due = self.shared.clock.monotonic().plus(interval);
+            let due = self.shared.clock.monotonic().plus(interval.min(LONGEST_TIMER));
             self.shared.flush_timers.add(due, Weak::clone(&self.me));
         }
     }

@@ -2,7 +2,10 @@
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
+
+use ottla_types::Monotonic;
 
 /// Tracks which name changes in a log's directory are on the device. They are counted, so that two
 /// concurrent syncs do not rely on each other, and the next sync makes up for one that could not
@@ -42,4 +45,8 @@ pub(crate) struct Flushes {
     pub(super) is_stopped: AtomicBool,
     /// True while `flush.ms` is running for unsynced records.
     pub(crate) is_timed: AtomicBool,
+    /// The time of the first checkpoint that has left this log's records for later.
+    pub(super) waits_since: Mutex<Option<Monotonic>>,
+    /// The last time that its high watermark was stored meanwhile.
+    pub(super) high_watermark_stored_at: Mutex<Monotonic>,
 }

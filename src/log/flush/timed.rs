@@ -1,4 +1,4 @@
-//! Starts the syncs that a `flush.ms` below the checkpoint's interval makes due.
+//! Starts the syncs that `flush.ms` makes due.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};

@@ -1,17 +1,19 @@
-//! The index of a segment, which maps offsets and timestamps to positions of batches. Pure. While a
-//! segment is written its index is dense (an entry per [`DENSE_INTERVAL_BYTES`]). The catalog, and
-//! the memory once the segment is sealed, keep only the marks: an entry per
-//! [`MARK_INTERVAL_BYTES`].
+//! The index of a segment, which maps offsets and timestamps to positions of batches. Pure. It is dense
+//! (an entry per [`DENSE_INTERVAL_BYTES`]) only at the end of a segment that is written. Elsewhere, and in the
+//! catalog, it has only the marks: an entry per [`MARK_INTERVAL_BYTES`].
 
 use ottla_types::{LeaderEpoch, Offset, TimestampMs};
 
 /// A record that was found by time.
 pub type FoundByTime = (TimestampMs, Offset, LeaderEpoch);
 
-/// Bytes between two entries while the segment is written.
+/// Bytes between two entries at the end of a segment that is written.
 pub const DENSE_INTERVAL_BYTES: u64 = 16 << 10;
 /// Bytes between two entries in the catalog.
 pub const MARK_INTERVAL_BYTES: u64 = 1 << 20;
+
+/// The length of that end. Followers and consumers that keep up search there.
+const DENSE_BYTES: u64 = 4 << 20;
 
 /// A batch at which a search can begin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -75,6 +77,10 @@ impl SegmentIndex {
     /// Notes a batch that was appended at `position`.
     pub fn note(&mut self, offset: Offset, position: u64, max_timestamp: TimestampMs) {
         if position >= self.next_entry_position {
+            let stretch = |position: u64| position / MARK_INTERVAL_BYTES;
+            if self.entries.last().is_some_and(|last| stretch(last.position) < stretch(position)) {
+                self.thin_below(position.saturating_sub(DENSE_BYTES));
+            }
             let timestamp_before = self.max_timestamp;
             self.entries.push(IndexEntry { offset, position, timestamp_before });
             self.next_entry_position = position + DENSE_INTERVAL_BYTES;
@@ -121,20 +127,19 @@ impl SegmentIndex {
 
     /// The entries before `end` that the catalog keeps. A longer segment only adds to the list.
     pub fn marks(&self, end: u64) -> Vec<IndexEntry> {
-        let mut next = MARK_INTERVAL_BYTES;
-        let mut marks = Vec::new();
-        for entry in self.entries.iter().take_while(|entry| entry.position < end) {
-            if entry.position >= next {
-                marks.push(*entry);
-                next = entry.position + MARK_INTERVAL_BYTES;
-            }
-        }
-        marks
+        let entries = self.entries.iter().take_while(|entry| entry.position < end);
+        entries.copied().filter(is_mark()).collect()
     }
 
     /// Keeps only the marks, as the segment is sealed.
     pub fn seal(&mut self) {
-        self.entries = self.marks(u64::MAX);
+        self.thin_below(u64::MAX);
+        self.entries.shrink_to_fit();
+    }
+
+    fn thin_below(&mut self, position: u64) {
+        let mut is_mark = is_mark();
+        self.entries.retain(|entry| is_mark(entry) || entry.position >= position);
     }
 
     /// Drops the entries from `end` on, and the last one before it. Returns the position of that
@@ -151,6 +156,18 @@ impl SegmentIndex {
             self.max_timestamp_position = self.position_for_timestamp(self.max_timestamp);
         }
         resume_at
+    }
+}
+
+/// Tells the marks among the entries of a segment, which it must be given in order.
+fn is_mark() -> impl FnMut(&IndexEntry) -> bool {
+    let mut next = MARK_INTERVAL_BYTES;
+    move |entry| {
+        let is_mark = entry.position >= next;
+        if is_mark {
+            next = entry.position + MARK_INTERVAL_BYTES;
+        }
+        is_mark
     }
 }
 
@@ -196,6 +213,15 @@ mod tests {
         sealed.seal();
         assert_eq!(sealed.marks(u64::MAX), marks);
         assert!(sealed.position_for_offset(Offset(4_999)) <= 4_990 * BATCH);
+    }
+
+    #[test]
+    fn only_the_end_of_a_long_segment_is_dense_and_its_marks_stay() {
+        let (index, end) = (index_of(100_000), 100_000 * BATCH);
+        assert!(index.entries.len() < 1_300, "{}", index.entries.len());
+        assert_eq!(index.position_for_offset(Offset(999_000)), 99_900 * BATCH);
+        assert_eq!(index.marks(300 * BATCH), index_of(300).marks(end));
+        assert!(index.marks(end).windows(2).all(|w| w[1].position - w[0].position == 106 * BATCH));
     }
 
     #[test]

@@ -92,6 +92,8 @@ pub struct Segment {
     next_offset: AtomicI64,
     /// Bytes that are known to be on the device.
     synced_bytes: AtomicU64,
+    /// Bytes that a checkpoint has left for later. The kernel may have written them back and evicted them.
+    waiting_bytes: AtomicU64,
     /// Number of times that the segment was cut. Held while a cut moves `synced_bytes`: a sync that
     /// was under way during a cut says nothing about bytes written behind the cut.
     cuts: Mutex<u64>,
@@ -151,6 +153,7 @@ impl Segment {
             size_bytes: AtomicU64::new(0),
             next_offset: AtomicI64::new(base_offset.0),
             synced_bytes: AtomicU64::new(0),
+            waiting_bytes: AtomicU64::new(0),
             cuts: Mutex::new(0),
             own_from: AtomicU64::new(0),
             is_suspect: AtomicBool::new(false),
@@ -311,6 +314,24 @@ impl Segment {
         self.stored_bytes.load(Ordering::Acquire) != self.size_bytes()
     }
 
+    /// The bytes that recovery would read, as the catalog does not know them.
+    pub(crate) fn unstored_bytes(&self) -> u64 {
+        let size_bytes = self.size_bytes();
+        size_bytes.checked_sub(self.stored_bytes.load(Ordering::Acquire)).unwrap_or(size_bytes)
+    }
+
+    /// Notes that a checkpoint leaves the present bytes unsynced.
+    pub(crate) fn note_waiting(&self) {
+        self.waiting_bytes.store(self.size_bytes(), Ordering::Release);
+    }
+
+    /// True if the bytes from `position` on were appended just now, and so are in the page cache.
+    fn is_fresh(&self, position: u64) -> bool {
+        [&self.synced_bytes, &self.waiting_bytes]
+            .iter()
+            .all(|it| position >= it.load(Ordering::Acquire))
+    }
+
     /// False if the catalog may not know the segment at all.
     pub(crate) fn is_in_catalog(&self) -> bool {
         self.stored_bytes.load(Ordering::Acquire) != u64::MAX
@@ -363,10 +384,10 @@ impl Segment {
         self.synced_bytes.store(size_bytes, Ordering::Release);
     }
 
-    /// True if the checksums from `from` on need no check: the bytes were just verified and appended, and still wait for
-    /// their sync in the page cache. All others may come from the device, which can change them at any time.
+    /// True if the checksums from `from` on need no check: the bytes were just verified and appended, and are
+    /// still in the page cache. All others may come from the device, which can change them at any time.
     pub fn is_verified(&self, from: u64, _to: u64) -> bool {
-        from >= self.synced_bytes.load(Ordering::Acquire) && self.is_tail(from)
+        self.is_fresh(from) && self.is_tail(from)
     }
 
     /// Does nothing.
@@ -441,7 +462,7 @@ impl Segment {
             let mut cuts = self.cuts.lock();
             *cuts += 1;
             self.size_bytes.store(size_bytes, Ordering::Release);
-            for bytes in [&self.synced_bytes, &self.own_from] {
+            for bytes in [&self.synced_bytes, &self.waiting_bytes, &self.own_from] {
                 bytes.fetch_min(size_bytes, Ordering::AcqRel);
             }
         }
@@ -518,8 +539,8 @@ impl Segment {
         if length > MAX_CACHED_READ_BYTES {
             return Err(ReadError::WouldBlock);
         }
-        // What waits for its sync is in the page cache, and a plain read is the cheaper one.
-        if position >= self.synced_bytes.load(Ordering::Acquire) && self.file.is_open() {
+        // A plain read is the cheaper one.
+        if self.is_fresh(position) && self.file.is_open() {
             return self.bytes_at(position, length);
         }
         // Even a read that does not wait makes the kernel read ahead, at the caller's expense.

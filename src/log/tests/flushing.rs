@@ -7,6 +7,7 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 
 use super::world::*;
+use crate::directory::Scope;
 use crate::flush::timed::start_due;
 use crate::{AppendOrigin, Log, LogDirectory, StorageError};
 use ottla_storage::{DeviceWait, InlineOffload, ThreadOffload};
@@ -56,6 +57,51 @@ fn a_checkpoint_looks_only_at_logs_that_have_changed() {
     assert_eq!(waiting(), 1);
     (0..2).for_each(|_| directory.checkpoint_blocking().unwrap());
     assert_eq!((waiting(), logs[7].recovery_point()), (0, Offset(3)));
+}
+
+#[test]
+fn regular_checkpoint_keeps_to_its_budget_and_a_close_syncs_the_rest() {
+    let world = World::new();
+    let (directory, _, syncs) = watched(&world, 0);
+    directory.set_sync_budget(1);
+    let create = |index| {
+        directory.create(&TopicPartition::new("t", index), TOPIC_ID, TopicConfig::default())
+    };
+    let logs: Vec<_> = (0..20).map(|index| create(index).unwrap()).collect();
+    logs.iter().for_each(|log| append(log, 1));
+    let (last, before) = (&logs[19], syncs.begun());
+    assert!(last.active().is_verified(0, 1));
+    (0..3).for_each(|_| directory.checkpoint_within(Scope::Due).unwrap());
+    assert_eq!((syncs.begun() - before, last.recovery_point()), (5, Offset::ZERO));
+    assert!(!last.active().is_verified(0, 1), "it may come from the device by now");
+
+    let interval = Duration::from_secs(2);
+    for interval in [interval * 1_000, interval] {
+        last.set_config(TopicConfig { flush_interval: Some(interval), ..TopicConfig::default() });
+        append(last, 1);
+    }
+    world.clock.advance(interval);
+    start_due(&last.shared, world.environment().clock.monotonic());
+    assert_eq!(last.flushed_offset(), Offset(3), "flush.ms does not wait for the budget");
+    directory.checkpoint_within(Scope::Due).unwrap();
+    assert_eq!(last.recovery_point(), Offset(3));
+
+    directory.close_blocking().unwrap();
+    assert!(logs.iter().all(|log| log.recovery_point() == log.log_end_offset()));
+}
+
+#[test]
+fn high_watermark_of_an_unsynced_log_outlasts_a_kill() {
+    let world = World::new();
+    let (directory, log, _) = watched(&world, 0);
+    directory.set_sync_budget(1);
+    for end in 1..=9 {
+        append(&log, 1);
+        log.set_high_watermark(Offset(end));
+        directory.checkpoint_within(Scope::Due).unwrap();
+    }
+    let log = world.kill().open().log(&orders()).unwrap();
+    assert_eq!((log.recovery_point(), log.high_watermark()), (Offset(5), Offset(9)));
 }
 
 /// Creates a log on a watched disk. With `threads`, blocking work runs beside the test.

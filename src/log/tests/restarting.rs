@@ -226,11 +226,27 @@ fn rule_unclean_the_logs_of_a_restored_snapshot_are_stand_ins() {
     }
 }
 
-/// The process is killed before the stamp has risen after the snapshot.
+#[test]
+fn rule_unclean_a_replica_that_has_come_back_empty_has_lost_nothing() {
+    let (world, broker_epoch) = (World::new(), BrokerEpoch(8));
+    world.disk.create_dir_all(Path::new("/dev/shm")).unwrap();
+    let (directory, log) = one_log(&world);
+    directory.set_broker_epoch(broker_epoch).unwrap();
+    log.append_as_leader(batch(3), LeaderEpoch(4), AppendOrigin::Client).unwrap();
+    directory.delete_blocking(&orders()).unwrap();
+    directory.create(&orders(), TOPIC_ID, small_segments()).unwrap();
+    directory.stamp_blocking().unwrap();
+    assert_eq!(world.kill().open().previous_run(), PreviousRun::ProcessDied { broker_epoch });
+}
+
+/// The process is killed before the stamp has risen after the snapshot, or long after an append that is not synced yet.
 #[test]
 fn rule_unclean_a_rollback_of_the_last_append_is_noticed() {
     let epoch = BrokerEpoch(8);
-    for (is_rolled_back, is_truncated) in [(false, false), (false, true), (true, false)] {
+    let cases = [(false, false), (false, true), (true, false)];
+    for ((is_rolled_back, is_truncated), stamps) in
+        cases.into_iter().flat_map(|it| [(it, 0), (it, 9)])
+    {
         let world = World::new();
         world.disk.create_dir_all(Path::new("/dev/shm")).unwrap();
         let (directory, log) = one_log(&world);
@@ -243,17 +259,20 @@ fn rule_unclean_a_rollback_of_the_last_append_is_noticed() {
         if is_truncated {
             log.truncate_to_blocking(Offset(3)).unwrap();
         }
+        (0..stamps).for_each(|_| directory.stamp_blocking().unwrap());
         let after = world.kill();
         if is_rolled_back {
             let segment = Path::new("/data/orders-0/00000000000000000000.log");
             let file = after.disk.open(segment, ottla_storage::OpenMode::Write).unwrap();
             file.set_len(snapshot_bytes).unwrap();
         }
+        let reopened = after.open();
+        assert_eq!(reopened.log(&orders()).unwrap().remains().is_some(), is_rolled_back);
         let expected = match is_rolled_back {
             true => PreviousRun::Unclean { broker_epoch: Some(epoch) },
             false => PreviousRun::ProcessDied { broker_epoch: epoch },
         };
-        assert_eq!(after.open().previous_run(), expected, "truncated: {is_truncated}");
+        assert_eq!(reopened.previous_run(), expected, "truncated: {is_truncated}");
     }
 }
 

@@ -117,8 +117,8 @@ impl Partition {
         acks: i16,
         origin: AppendOrigin,
     ) -> Result<Produced, ProduceError> {
-        self.log().open_for_append().await;
         let pending = self.prepare_or_offload(records, acks, origin).await?;
+        self.log().open_for_append().await;
         if pending.size_bytes > TOGETHER_BYTES {
             return self.append(pending);
         }
@@ -126,14 +126,16 @@ impl Partition {
         result.unwrap_or_else(|Unserved| Err(ErrorCode::UnknownServerError.into()))
     }
 
-    /// Does the same as [`Partition::produce_as`], but unpacks no large batch on an async worker.
+    /// Does the same as [`Partition::produce_as`], but unpacks no large batch, and opens no file, on an async worker.
     pub async fn produce_alone(
         self: &Arc<Self>,
         records: Bytes,
         acks: i16,
         origin: AppendOrigin,
     ) -> Result<Produced, ProduceError> {
-        self.append(self.prepare_or_offload(records, acks, origin).await?)
+        let pending = self.prepare_or_offload(records, acks, origin).await?;
+        self.log().open_for_append().await;
+        self.append(pending)
     }
 
     /// Does the same as [`Partition::produce`], in the name of `origin`.

@@ -8,6 +8,8 @@ use parking_lot::Mutex;
 
 use super::file::{BoundedFile, Kept};
 
+/// After so many unsynced files the first is synced. A search through thousands would take longer.
+const MOST_PASSED: usize = 256;
 /// The number of dropped files that may stay in the row before it is cleaned up.
 const STALE: usize = 64;
 
@@ -66,7 +68,7 @@ impl OpenFiles {
 
     /// Closes roughly the least recently used file. Returns false if none can be closed.
     pub(super) fn close_one(&self) -> bool {
-        let mut unsynced = None;
+        let (mut unsynced, mut passed) = (None, 0);
         // In the first round all files may turn out to have been used since the last check.
         let looks = 2 * self.row.lock().len();
         for _ in 0..looks {
@@ -75,13 +77,17 @@ impl OpenFiles {
             match file.try_close() {
                 Ok(()) => return true,
                 Err(Kept::NotOpen | Kept::Nameless) => continue,
-                Err(Kept::Unsynced) => unsynced = unsynced.or_else(|| Some(Arc::clone(&file))),
+                Err(Kept::Unsynced) => {
+                    unsynced.get_or_insert_with(|| Arc::clone(&file));
+                    passed += 1;
+                }
                 Err(Kept::InUse) => {}
             }
             self.put_back(&file);
+            if passed == MOST_PASSED {
+                break;
+            }
         }
-        // All files are being written. The checkpoint would sync this one within half a second
-        // anyway.
         unsynced.is_some_and(|file| file.sync_for_others() && file.try_close().is_ok())
     }
 
