@@ -1,8 +1,9 @@
 //! Spreads existing partitions evenly over the brokers, with few bytes moved: replicas and preferred leaderships,
-//! each of all topics together and of every topic; bytes; and traffic. The result depends only on the input.
+//! each of all topics together and of every topic; bytes; traffic; and the load of a failover. The result depends only on the input.
 
 use std::collections::BTreeMap;
 
+use super::heirs;
 use super::placement::{Candidate, rack};
 use ottla_types::{Bandwidth, NodeId, TopicName, TopicPartition};
 
@@ -119,13 +120,29 @@ pub fn balance(
     mut partitions: BTreeMap<TopicPartition, Weighed>,
 ) -> BTreeMap<TopicPartition, Vec<NodeId>> {
     let before = partitions.clone();
-    let average = Average::of(&partitions);
+    // An exchange of heirs may leave the bytes uneven.
+    for _ in 0..MAX_PASSES {
+        even_out(candidates, &mut partitions);
+        if !heirs::spread(
+            candidates,
+            partitions.iter_mut().map(|(name, it)| (name, &mut it.replicas)),
+        ) {
+            break;
+        }
+    }
+    let changed = partitions.into_iter().zip(before.into_values());
+    let changed = changed.filter(|((_, new), old)| new.replicas != old.replicas);
+    changed.map(|((name, new), _)| (name, new.replicas)).collect()
+}
+
+fn even_out(candidates: &[Candidate], partitions: &mut BTreeMap<TopicPartition, Weighed>) {
+    let average = Average::of(partitions);
     let (all, by_topic) = Default::default();
     let mut balance = Balance { candidates, average, all, by_topic };
-    for (name, partition) in &partitions {
+    for (name, partition) in &*partitions {
         balance.count(name, partition, 1.0);
     }
-    let mut in_turn = mixed(&mut partitions);
+    let mut in_turn = mixed(partitions);
     for improve in [Balance::move_replica, Balance::hand_over] {
         for _ in 0..MAX_PASSES {
             let mut has_changed = false;
@@ -137,9 +154,6 @@ pub fn balance(
             }
         }
     }
-    let changed = partitions.into_iter().zip(before.into_values());
-    let changed = changed.filter(|((_, new), old)| new.replicas != old.replicas);
-    changed.map(|((name, new), _)| (name, new.replicas)).collect()
 }
 
 /// The partitions in an order in which every part of the way has as large a part of each topic. A new broker is full
@@ -398,6 +412,41 @@ mod tests {
                 assert_eq!(different.len(), before[name].replicas.len(), "seed {seed}: {name}");
             }
             assert_eq!(balance(&all, after), BTreeMap::new(), "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn balancing_spreads_the_failover_of_a_topic_that_0_3_0_has_placed() {
+        for (count, racks, most, copies) in [(3, 0, 15, 0), (12, 0, 6, 240), (12, 3, 8, 200)] {
+            let all = brokers(count, racks);
+            let mut before = placed(&all, &[(30 * all.len(), 3)]);
+            for (index, partition) in (0..).zip(before.values_mut()) {
+                let first = index % count / 3 * 3 + 1;
+                partition.replicas = (0..3).map(|n| NodeId(first + (index + n) % 3)).collect();
+            }
+            let lopsided = |partitions: &BTreeMap<TopicPartition, Weighed>| {
+                heirs::lopsided(&all, partitions.iter().map(|(name, it)| (name, &it.replicas[..])))
+            };
+            let after = applied(before.clone(), &balance(&all, before.clone()));
+            assert_eq!((lopsided(&before), lopsided(&after)), (all.len(), 0));
+            for dead in &all {
+                let inherits = |it: &Weighed, node| it.replicas[..2] == [dead.node_id, node];
+                assert!(range(&all, &after, inherits).1 <= most, "{count} brokers, {racks} racks");
+            }
+            assert_eq!(range(&all, &after, |it, node| it.replicas.contains(&node)), (90, 90));
+            assert_eq!(range(&all, &after, |it, node| it.replicas[0] == node), (30, 30));
+            let mut copied = 0;
+            for (name, partition) in &after {
+                let used: BTreeSet<_> = partition.replicas.iter().map(|it| it.0 % 3).collect();
+                assert!(racks == 0 || used.len() == 3, "{name}: {partition:?}");
+                copied += partition
+                    .replicas
+                    .iter()
+                    .filter(|it| !before[name].replicas.contains(it))
+                    .count();
+            }
+            assert!(copied <= copies, "{copied} copies with {count} brokers, {racks} racks");
+            assert_eq!(balance(&all, after), BTreeMap::new());
         }
     }
 

@@ -14,7 +14,8 @@
 //! - `delta`: the changes for one broker between two images
 //! - [`election`]: computes the ISR, the eligible leaders and the leader
 //! - [`placement`]: chooses the brokers for new replicas; [`spread`]: gives partitions
-//!   others; [`balance`]: spreads them anew; `balancing`: what the cluster remembers of doing so by itself
+//!   others; [`balance`]: spreads them anew; [`heirs`]: spreads their failover;
+//!   `balancing`: what the cluster remembers of doing so by itself
 //! - [`layout`]: where all replicas lie; [`plan`]: moves them for an operator, and says what that costs
 //! - [`topic_name`]: the rules for a topic's name; [`remote_topic`]: which `__remote_log_metadata` is the brokers';
 //!   [`audit_topic`]: the settings of the audit log
@@ -40,6 +41,7 @@ pub mod features;
 #[cfg(test)]
 mod golden;
 pub mod group_config;
+pub mod heirs;
 mod image;
 pub mod layout;
 mod mirror;

@@ -1,5 +1,6 @@
 //! Chooses the brokers for new replicas. Leaders and replicas are spread evenly over brokers, and
-//! the replicas of a partition over racks. The result depends only on the input and the seed, which
+//! the replicas of a partition over racks. A broker's partitions have many different followers, so that its
+//! failure spreads its load. The result depends only on the input and the seed, which
 //! breaks ties.
 
 use std::collections::BTreeMap;
@@ -50,6 +51,9 @@ struct Counted {
     active: bool,
     leaders: usize,
     replicas: usize,
+    /// How many of its partitions each other broker follows, and how many as the first follower, which leads next.
+    followers: BTreeMap<usize, usize>,
+    heirs: BTreeMap<usize, usize>,
 }
 
 /// Returns the replicas of `partitions` new partitions, the preferred leader of each first.
@@ -71,7 +75,10 @@ pub fn place(
         return Err(PlacementError::TooFewBrokers { wanted: replication_factor, registered });
     }
     let mut brokers = shuffled(candidates, seed);
-    Ok((0..partitions).map(|_| place_one(&mut brokers, wanted)).collect())
+    let place = |index: usize| {
+        place_one(&mut brokers, wanted, mix(seed ^ (index / candidates.len()) as u64))
+    };
+    Ok((0..partitions).map(place).collect())
 }
 
 /// The brokers in an order that depends on the seed and breaks ties.
@@ -89,6 +96,8 @@ fn shuffled(candidates: &[Candidate], seed: u64) -> Vec<Counted> {
             active: candidate.active,
             leaders: 0,
             replicas: 0,
+            followers: BTreeMap::new(),
+            heirs: BTreeMap::new(),
         })
         .collect();
     brokers.sort_by_key(|broker| broker.node_id);
@@ -101,17 +110,18 @@ fn shuffled(candidates: &[Candidate], seed: u64) -> Vec<Counted> {
     brokers
 }
 
-fn place_one(brokers: &mut [Counted], wanted: usize) -> Vec<NodeId> {
+/// `round` changes once all brokers have got a leadership. The last of a round get the followers that are left, so
+/// that must be other brokers each time.
+fn place_one(brokers: &mut [Counted], wanted: usize, round: u64) -> Vec<NodeId> {
     let mut chosen: Vec<usize> = Vec::with_capacity(wanted);
     let needs_all = wanted > brokers.iter().filter(|broker| broker.active).count();
-    let leader = (0..brokers.len())
-        .filter(|&index| brokers[index].active || needs_all)
-        .min_by_key(|&index| (brokers[index].leaders, brokers[index].replicas));
-    if let Some(leader) = leader {
-        brokers[leader].leaders += 1;
-        brokers[leader].replicas += 1;
-        chosen.push(leader);
-    }
+    let leader = (0..brokers.len()).filter(|&index| brokers[index].active || needs_all).min_by_key(
+        |&index| (brokers[index].leaders, brokers[index].replicas, mix(round ^ index as u64)),
+    );
+    let Some(leader) = leader else { return Vec::new() };
+    brokers[leader].leaders += 1;
+    brokers[leader].replicas += 1;
+    chosen.push(leader);
     while chosen.len() < wanted {
         let in_rack = |rack| chosen.iter().filter(|&&other| brokers[other].rack == rack).count();
         // A broker with few leaderships will soon get a replica by leading.
@@ -119,11 +129,18 @@ fn place_one(brokers: &mut [Counted], wanted: usize) -> Vec<NodeId> {
             (0..brokers.len()).filter(|index| !chosen.contains(index)).min_by_key(|&index| {
                 let broker = &brokers[index];
                 let due = std::cmp::Reverse(broker.leaders);
-                (!broker.active, in_rack(broker.rack), broker.replicas, due)
+                let followed = brokers[leader].followers.get(&index).copied();
+                (!broker.active, in_rack(broker.rack), broker.replicas, followed, due)
             });
         let Some(next) = next else { break };
         brokers[next].replicas += 1;
+        *brokers[leader].followers.entry(next).or_default() += 1;
         chosen.push(next);
+    }
+    let heirs = &brokers[leader].heirs;
+    chosen[1..].sort_by_key(|index| (!brokers[*index].active, heirs.get(index)));
+    if let Some(heir) = chosen.get(1) {
+        *brokers[leader].heirs.entry(*heir).or_default() += 1;
     }
     chosen.into_iter().map(|index| brokers[index].node_id).collect()
 }
@@ -149,6 +166,27 @@ mod tests {
     fn spread(counts: &BTreeMap<NodeId, usize>, brokers: usize) -> usize {
         let least = if counts.len() < brokers { 0 } else { *counts.values().min().unwrap() };
         counts.values().max().unwrap() - least
+    }
+
+    #[test]
+    fn partitions_of_a_dead_broker_go_to_many_others() {
+        for (nodes, racks, factor) in
+            [(3, 1, 3), (6, 3, 3), (12, 1, 3), (12, 3, 3), (12, 1, 2), (12, 2, 2), (30, 3, 3)]
+        {
+            let brokers = candidates(&(0..nodes).map(|i| i % racks).collect::<Vec<_>>());
+            for seed in 0..10 {
+                let mut inherited = BTreeMap::new();
+                for replicas in place(&brokers, 30 * nodes, factor, seed).unwrap() {
+                    *inherited.entry((replicas[0], replicas[1])).or_insert(0) += 1;
+                }
+                let others = if racks == 1 { nodes - 1 } else { nodes - nodes / racks };
+                let (most, fair) = (*inherited.values().max().unwrap(), 30usize.div_ceil(others));
+                assert!(
+                    most <= fair + 2,
+                    "{most} with {nodes} brokers, {racks} racks, factor {factor}"
+                );
+            }
+        }
     }
 
     proptest! {

@@ -6,6 +6,7 @@ use crate::machine::OwnMove;
 use crate::machine::balancing::due::candidates;
 use crate::machine::balancing::target;
 use ottla_metadata::balance::{Weighed, Weights, balance};
+use ottla_metadata::heirs::lopsided;
 use ottla_metadata::{Cause, Image};
 use ottla_types::{NodeId, TopicId, TopicPartition};
 
@@ -20,8 +21,8 @@ struct Load {
 }
 
 /// Returns the moves to a cluster in which every broker has its share. Partitions of the topics in `staying` keep
-/// theirs. None if no broker is far below its share of replicas or bytes, unless the cluster is in the middle of
-/// such a plan. Traffic alone begins no plan: it changes with the time of day.
+/// theirs. None if no broker is far below its share of replicas or bytes, and none would inherit most partitions of a
+/// failed one, unless the cluster is in the middle of such a plan. Traffic alone begins no plan: it changes with the time of day.
 pub fn spread(image: &Image, weights: &Weights, staying: &BTreeSet<TopicId>) -> Vec<OwnMove> {
     let candidates = candidates(image);
     let before: BTreeMap<TopicPartition, Weighed> = image
@@ -47,7 +48,14 @@ pub fn spread(image: &Image, weights: &Weights, staying: &BTreeSet<TopicId>) -> 
         loads
     };
     let now = loads(&|_, partition| partition.replicas.clone());
-    if !image.balancing.is_spreading && !now.values().any(|load| is_far_below(*load, &now)) {
+    let lopsided_with = |new: &BTreeMap<TopicPartition, Vec<NodeId>>| {
+        let all =
+            before.iter().map(|(name, it)| (name, &new.get(name).unwrap_or(&it.replicas)[..]));
+        lopsided(&candidates, all)
+    };
+    let lopsided_now = lopsided_with(&BTreeMap::new());
+    let is_even = lopsided_now == 0 && !now.values().any(|load| is_far_below(*load, &now));
+    if !image.balancing.is_spreading && is_even {
         return Vec::new();
     }
     let mut new = balance(&candidates, before.clone());
@@ -61,7 +69,7 @@ pub fn spread(image: &Image, weights: &Weights, staying: &BTreeSet<TopicId>) -> 
             is_far_below(*load, &now) && gains(*load, then)
         })
     };
-    if !image.balancing.is_spreading && !is_worth_it() {
+    if !image.balancing.is_spreading && !is_worth_it() && lopsided_with(&new) >= lopsided_now {
         return Vec::new();
     }
     new.into_iter()
