@@ -50,6 +50,9 @@ use ottla_types::{Clock, IncarnationId, NodeId, Random, TopicId, TopicPartition,
 
 pub use ottla_log::METADATA_TOPIC;
 
+/// A snapshot frees only whole segments of the metadata log.
+const METADATA_SEGMENT_BYTES: u64 = 8 << 20;
+
 /// The metadata topic's id, as in Kafka.
 pub const METADATA_TOPIC_ID: TopicId = ottla_log::METADATA_TOPIC_ID;
 
@@ -559,8 +562,12 @@ pub(super) async fn metadata_log(
     // Raft decides what is purged, not the age of a segment. The log may use the reserve: a node
     // that could not store the cluster's decisions would stop, only because its disk is full of
     // records.
-    let config =
-        TopicConfig { cleanup_delete: false, uses_reserve: true, ..TopicConfig::default() };
+    let config = TopicConfig {
+        cleanup_delete: false,
+        uses_reserve: true,
+        segment_bytes: METADATA_SEGMENT_BYTES,
+        ..TopicConfig::default()
+    };
     match directory.log(&name) {
         Some(log) => {
             log.set_config(config);

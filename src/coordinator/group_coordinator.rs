@@ -10,8 +10,8 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 
 use super::group::command::{
-    ChangelogEnds, Client, Command, Describable, Effect, GroupRequest, GroupResponse, ListFilter,
-    RequireStable, ShareCommand, StreamsCommand, StreamsHeartbeatOutcome,
+    Assigned, ChangelogEnds, Client, Command, Describable, Effect, GroupRequest, GroupResponse,
+    ListFilter, RequireStable, ShareCommand, StreamsCommand, StreamsHeartbeatOutcome,
 };
 use super::group::ids::GroupId;
 use super::group::share::job::{JobOutcome, StateJob};
@@ -463,6 +463,12 @@ impl GroupCoordinator {
         let group = outcome.job.group.clone();
         let submitted = self.submit(&group, |id| ShareCommand::JobEnded(id, outcome).into());
         submitted.await.map(|_| ())
+    }
+
+    /// Gives a streams group the result of its assignor.
+    pub async fn tasks_assigned(&self, assigned: Assigned) -> Result<(), ErrorCode> {
+        let group = assigned.group_id.clone();
+        self.submit(&group, |id| StreamsCommand::Assigned(id, assigned).into()).await.map(|_| ())
     }
 
     /// Tells a streams group where its changelogs end.

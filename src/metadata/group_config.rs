@@ -40,7 +40,7 @@ macro_rules! keys {
 
 keys! {
     "consumer.assignment.interval.ms" Int(0, MAX_INT), "1000",
-        "For so long after an assignment changes are gathered for the next one; not while partitions are nobody's.";
+        "For so long after an assignment changes are gathered for the next one. Partitions without an owner wait at most 10 ms for each hundred members.";
     "consumer.assignor.offload.enable" Boolean, "true",
         "Whether assignments are made by a thread of their own. Without effect here.";
     "consumer.heartbeat.interval.ms" Int(1, MAX_INT), "5000",

@@ -6,6 +6,7 @@
 //! is corrected.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use super::directories::is_cordoned;
 use super::partition::Partition;
@@ -100,6 +101,7 @@ impl Replicas {
             Err(error) => {
                 let left = if error.passes() { Hosted::Unmade } else { Hosted::Offline };
                 let before = self.hosted.write().insert(name.clone(), left);
+                self.may_have_unmade.store(true, Ordering::Release);
                 if !matches!(before, Some(Hosted::Unmade)) {
                     tracing::error!(partition = %name, %error, "the replica cannot be served");
                 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -70,9 +71,15 @@ impl Replicas {
     }
 
     fn unmade(&self) -> BTreeSet<TopicPartition> {
+        // So a change of the metadata costs no look at every replica.
+        if !self.may_have_unmade.swap(false, Ordering::AcqRel) {
+            return BTreeSet::new();
+        }
         let hosted = self.hosted.read();
         let unmade = hosted.iter().filter(|(_, hosted)| matches!(hosted, Hosted::Unmade));
-        unmade.map(|(name, _)| name.clone()).collect()
+        let unmade: BTreeSet<_> = unmade.map(|(name, _)| name.clone()).collect();
+        self.may_have_unmade.fetch_or(!unmade.is_empty(), Ordering::AcqRel);
+        unmade
     }
 
     async fn apply(&self, known: &Image, image: &Arc<Image>, fetchers: &Fetchers) {

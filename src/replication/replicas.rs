@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use arc_swap::ArcSwap;
 use parking_lot::{Mutex, RwLock};
@@ -79,6 +80,8 @@ pub struct Replicas {
     /// Each read of single records holds a permit.
     pub(super) single_reads: Arc<tokio::sync::Semaphore>,
     pub(super) hosted: RwLock<BTreeMap<TopicPartition, Hosted>>,
+    /// False if none of them is [`Hosted::Unmade`].
+    pub(super) may_have_unmade: AtomicBool,
     pub(super) proposals: mpsc::UnboundedSender<Proposed>,
     /// The other end of `proposals`, until the tasks start.
     pub(super) proposed: Mutex<Option<mpsc::UnboundedReceiver<Proposed>>>,
@@ -137,6 +140,7 @@ impl Replicas {
             offload: parts.offload,
             single_reads: Arc::new(tokio::sync::Semaphore::new(SINGLE_READS_AT_ONCE)),
             hosted: RwLock::default(),
+            may_have_unmade: AtomicBool::new(false),
             proposals,
             proposed: Mutex::new(Some(receiver)),
             applied: watch::Sender::new(0),

@@ -7,8 +7,9 @@ use tokio::task::JoinSet;
 
 use crate::health::watch_catching_up;
 use crate::metrics::Rebalances;
+use crate::start::isr_link::{IsrLink, Waiting};
 use crate::start::remote_storage::RemoteParts;
-use crate::start::this_broker::{IsrLink, ThisBroker, log_required_quorum};
+use crate::start::this_broker::{ThisBroker, log_required_quorum};
 use ottla_config::{BrokerConfig, LiveConfig};
 use ottla_controller::Controller;
 use ottla_controller::lifecycle::{BrokerLifecycle, LifecycleOptions};
@@ -28,6 +29,7 @@ use ottla_mirror::source::SourceSeams;
 use ottla_net::server::Server as NetServer;
 use ottla_net::{HostPort, Network};
 use ottla_node::activity::{Activity, Sampler};
+use ottla_node::background::assignors::Assignors;
 use ottla_node::background::cleaner::Cleaner;
 use ottla_node::background::failed_directories::FailedDirectories;
 use ottla_node::background::full_directories::{FullDirectories, Fullness};
@@ -57,6 +59,9 @@ use ottla_shares::state_client::ShareStateClient;
 use ottla_shares::{SharePartitions, ShareServices};
 use ottla_tiering::RemoteServices;
 use ottla_types::{Monotonic, watch};
+
+/// The large streams groups that may wait for their assignor. More ask again later.
+const WAITING_ASSIGNMENTS: usize = 256;
 
 /// The parts that only a broker has.
 pub(super) struct Broker {
@@ -98,7 +103,7 @@ impl BrokerParts<'_> {
         tasks: &mut JoinSet<()>,
     ) -> Broker {
         let lifecycle = self.lifecycle(endpoints);
-        let replicas = self.replicas(&lifecycle);
+        let replicas = self.replicas(&lifecycle, tasks);
         self.work_in_background(&lifecycle, &replicas, tasks);
         tasks.spawn(self.watch_for_failed_directories(failure.clone()));
         tasks.spawn(open_files::share(
@@ -244,19 +249,22 @@ impl BrokerParts<'_> {
         Arc::new(BrokerLifecycle::start(options, Arc::clone(controller), clock))
     }
 
-    fn replicas(&self, lifecycle: &Arc<BrokerLifecycle>) -> Arc<Replicas> {
+    fn replicas(&self, lifecycle: &Arc<BrokerLifecycle>, tasks: &mut JoinSet<()>) -> Arc<Replicas> {
         let Self { config, live, controller, directories, seams, .. } = self;
+        let alter_isr = Arc::new(IsrLink {
+            node_id: config.node_id,
+            controller: Arc::clone(controller),
+            lifecycle: Arc::clone(lifecycle),
+            clock: Arc::clone(&seams.clock),
+            waiting: Waiting::default(),
+        });
+        tasks.spawn(Arc::clone(&alter_isr).send());
         Replicas::new(ReplicasParts {
             node: config.node_id,
             directories: directories.data.clone(),
             unopened: directories.unopened.clone(),
             metadata: controller.metadata(),
-            alter_isr: Arc::new(IsrLink {
-                node_id: config.node_id,
-                controller: Arc::clone(controller),
-                lifecycle: Arc::clone(lifecycle),
-                clock: Arc::clone(&seams.clock),
-            }),
+            alter_isr,
             network: Arc::clone(&seams.network),
             offload: Arc::clone(&seams.offload),
             clock: Arc::clone(&seams.clock),
@@ -283,6 +291,7 @@ impl BrokerParts<'_> {
         let shards =
             ShardSeams { clock: Arc::clone(&seams.clock), offload: Arc::clone(&seams.offload) };
         let (queue, jobs) = mpsc::unbounded_channel();
+        let (assigning, assignments) = mpsc::channel(WAITING_ASSIGNMENTS);
         let perform = move |effect| match effect {
             Effect::Rebalanced(rebalance) => {
                 rebalances.note(rebalance.cause);
@@ -290,6 +299,7 @@ impl BrokerParts<'_> {
             }
             // The receiver ends with the node.
             Effect::ChangeShareState(job) => queue.send(job).unwrap_or_default(),
+            Effect::AssignTasks(job) => assigning.try_send(job).unwrap_or_default(),
         };
         let groups = GroupCoordinator::new(
             Arc::clone(replicas),
@@ -304,6 +314,9 @@ impl BrokerParts<'_> {
             perform,
         );
         tasks.spawn(Initializer { groups: Arc::clone(&groups), state }.run(jobs));
+        let assignors =
+            Assignors { groups: Arc::clone(&groups), offload: Arc::clone(&seams.offload) };
+        tasks.spawn(assignors.run(assignments));
         groups.start();
         groups
     }

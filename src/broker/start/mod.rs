@@ -8,7 +8,7 @@
 //!   service; `remote_storage`: opens and checks the store of tiered topics
 //! - `bootstrap`: a new cluster's id, users and topics, and when the node is ready
 //! - `dynamic_listeners`: listeners that open and close at run time
-//! - `this_broker`: the broker as its replicas see it
+//! - `this_broker`: the broker as its replicas see it; `isr_link`: their way to the controller
 
 mod binding;
 mod bootstrap;
@@ -16,6 +16,7 @@ mod broker_parts;
 pub(crate) mod directories;
 pub(crate) mod dynamic_listeners;
 pub(crate) mod entry;
+mod isr_link;
 mod quorum;
 mod remote_storage;
 pub mod server;

@@ -1,5 +1,4 @@
-//! The broker as its replicas see it: the configuration of their topics, whether the broker is
-//! live, and a link to the controller.
+//! The broker as its replicas see it: the configuration of their topics, and whether the broker is live.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,19 +7,12 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 
 use ottla_config::LiveConfig;
+use ottla_controller::Controller;
 use ottla_controller::lifecycle::BrokerLifecycle;
-use ottla_controller::machine::{
-    AlterPartition, AlterPartitionItem, AssignedDirectory, Command, IsrMember, Reply,
-};
-use ottla_controller::{Controller, Submitter};
-use ottla_metadata::{BrokerRegistration, Image, LeaderRecoveryState, Topic, topic_name};
-use ottla_replication::leader::IsrConfirmed;
-use ottla_replication::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, Session, Side};
+use ottla_metadata::{BrokerRegistration, Image, Topic, topic_name};
+use ottla_replication::{ReplicaHost, Session, Side};
 use ottla_topic_config::TopicConfig;
-use ottla_types::{Clock, ErrorCode, LeaderEpoch, NodeId, TopicIdPartition};
-
-/// The time limit of one proposal of an ISR, before it is repeated.
-const ALTER_ISR_PATIENCE: Duration = Duration::from_secs(5);
+use ottla_types::{LeaderEpoch, TopicIdPartition};
 
 /// The broker as its replicas see it.
 pub(crate) struct ThisBroker {
@@ -39,7 +31,7 @@ impl ReplicaHost for ThisBroker {
         TopicConfig {
             producer_id_expiration: broker.producer_id_expiration,
             frees_space: topic.is_remote_metadata(),
-            ..keeping_state(&topic.name, config)
+            ..keeping_state(&topic.name, config, broker.groups.group.offsets_retention)
         }
     }
 
@@ -158,7 +150,7 @@ fn has_authorizer(live: &LiveConfig) -> bool {
 
 /// Overrules the settings with which an internal topic would lose state that is still needed. They cannot be
 /// refused instead: they also come from brokers' defaults, mirrors, takeovers and older releases.
-fn keeping_state(topic: &str, config: TopicConfig) -> TopicConfig {
+fn keeping_state(topic: &str, config: TopicConfig, offsets_retention: Duration) -> TopicConfig {
     let (cleanup_compact, cleanup_delete) = match topic {
         // An update needs the records before it. So only the coordinator removes any.
         topic_name::SHARE_GROUP_STATE => (false, true),
@@ -166,107 +158,33 @@ fn keeping_state(topic: &str, config: TopicConfig) -> TopicConfig {
         topic_name::SCHEMAS => (config.cleanup_compact, config.cleanup_delete),
         // Its events are no state, and expire.
         topic_name::AUDIT => return config,
+        // Compaction keeps a group's last rebalances, and retention forgets the groups that are gone.
+        topic_name::GROUP_HISTORY => (true, true),
         _ if topic_name::is_internal(topic) => (true, false),
         _ => return config,
     };
     TopicConfig {
         cleanup_compact,
         cleanup_delete,
-        retention_ms: None,
+        retention_ms: (topic == topic_name::GROUP_HISTORY).then_some(offsets_retention),
         retention_bytes: None,
         ..config
-    }
-}
-
-/// Proposes ISR changes to the active controller.
-pub(crate) struct IsrLink {
-    pub node_id: NodeId,
-    pub controller: Arc<Controller>,
-    /// Has the broker epoch that proposals carry.
-    pub lifecycle: Arc<BrokerLifecycle>,
-    pub clock: Arc<dyn Clock>,
-}
-
-impl AlterIsr for IsrLink {
-    fn alter_partition(
-        &self,
-        change: IsrChange,
-    ) -> BoxFuture<'static, Result<IsrConfirmed, ErrorCode>> {
-        let Some(broker_epoch) = self.lifecycle.broker_epoch() else {
-            return std::future::ready(Err(ErrorCode::StaleBrokerEpoch)).boxed();
-        };
-        let members = change.isr.iter();
-        let members =
-            members.map(|it| IsrMember { node_id: it.node, broker_epoch: it.broker_epoch });
-        let item = AlterPartitionItem {
-            topic_id: change.topic_id,
-            partition: change.partition,
-            leader_epoch: change.leader_epoch,
-            partition_epoch: change.partition_epoch,
-            new_isr: members.collect(),
-            recovery: LeaderRecoveryState::Recovered,
-        };
-        let command = Command::AlterPartition(AlterPartition {
-            node_id: self.node_id,
-            broker_epoch,
-            partitions: vec![item],
-        });
-        let deadline = self.clock.monotonic().plus(ALTER_ISR_PATIENCE);
-        let controller = Arc::clone(&self.controller);
-        async move {
-            match controller.submit(command, Submitter::internal(deadline)).await? {
-                Reply::AlteredPartitions(results) => match results.into_iter().next() {
-                    Some(answer) if answer.error.is_none() => Ok(IsrConfirmed {
-                        leader_epoch: answer.leader_epoch,
-                        partition_epoch: answer.partition_epoch,
-                        isr: answer.isr,
-                        elr: answer.elr,
-                    }),
-                    Some(answer) => Err(answer.error),
-                    None => Err(ErrorCode::UnknownServerError),
-                },
-                Reply::Refused(refusal) => Err(refusal.code),
-                other => {
-                    tracing::error!(?other, "not an answer to a change of the ISR");
-                    Err(ErrorCode::UnknownServerError)
-                }
-            }
-        }
-        .boxed()
-    }
-
-    fn assign_directories(
-        &self,
-        replicas: Vec<PlacedReplica>,
-    ) -> BoxFuture<'static, Result<(), ErrorCode>> {
-        let Some(broker_epoch) = self.lifecycle.broker_epoch() else {
-            return std::future::ready(Err(ErrorCode::StaleBrokerEpoch)).boxed();
-        };
-        let assigned = |it: PlacedReplica| AssignedDirectory {
-            topic_id: it.topic_id,
-            partition: it.partition,
-            directory: it.directory,
-        };
-        let command = Command::AssignDirectories {
-            node_id: self.node_id,
-            broker_epoch,
-            replicas: replicas.into_iter().map(assigned).collect(),
-        };
-        let deadline = self.clock.monotonic().plus(ALTER_ISR_PATIENCE);
-        let controller = Arc::clone(&self.controller);
-        async move {
-            match controller.submit(command, Submitter::internal(deadline)).await? {
-                Reply::Refused(refusal) => Err(refusal.code),
-                _ => Ok(()),
-            }
-        }
-        .boxed()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const WEEK: Duration = Duration::from_secs(7 * 86_400);
+
+    #[test]
+    fn rebalances_are_compacted_and_expire_with_the_offsets() {
+        let set =
+            TopicConfig { cleanup_delete: false, retention_ms: None, ..TopicConfig::default() };
+        let used = keeping_state(topic_name::GROUP_HISTORY, set, WEEK);
+        assert_eq!((used.cleanup_compact, used.deleted_after()), (true, Some(WEEK)));
+    }
 
     #[test]
     fn no_setting_lets_an_internal_topic_lose_its_state() {
@@ -285,8 +203,8 @@ mod tests {
                 retention_bytes,
                 ..TopicConfig::default()
             };
-            assert_eq!(keeping_state("orders", set.clone()), set);
-            let used = keeping_state(topic, set);
+            assert_eq!(keeping_state("orders", set.clone(), WEEK), set);
+            let used = keeping_state(topic, set, WEEK);
             assert_eq!((used.deleted_after(), used.retention_bytes), (None, None), "{topic}");
             assert_eq!(used.cleanup_compact, is_compacted, "{topic}");
         }

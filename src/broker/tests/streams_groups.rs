@@ -98,6 +98,19 @@ async fn assigned(
         .await
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn large_group_gets_its_tasks_from_a_job() {
+    let (node, connection) = start("").await;
+    let numbered =
+        |n: usize| StreamsSubtopology { subtopology_id: n.to_string().into(), ..reading("in") };
+    let request = join(GROUP, (0..300).map(numbered).collect());
+    let first = connection.call(&request).await.unwrap();
+    assert_eq!((first.error_code, first.active_tasks), (0, Some(Vec::new())));
+    let tasks = assigned(&connection, &request).await.active_tasks.unwrap();
+    assert_eq!(tasks.iter().map(|it| it.partitions.len()).sum::<usize>(), 1_200);
+    node.stop().await;
+}
+
 async fn described(connection: &Connection) -> DescribedStreamsGroup {
     let request = StreamsGroupDescribeRequest {
         include_authorized_operations: true,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::group::rebalance::Rebalance;
 use crate::group::share::job::{JobOutcome, StateJob};
 use crate::group::snapshot::GroupsSnapshot;
+pub use crate::group::streams::assigning::{Assigned, AssignmentJob};
 use crate::shard::RequestId;
 use ottla_metadata::Image;
 use ottla_protocol::Str;
@@ -115,6 +116,8 @@ pub enum StreamsCommand {
     UpdateDescription(GroupRequest<StreamsGroupTopologyDescriptionUpdateRequest>),
     /// The shell has measured [`StreamsHeartbeatOutcome::changelogs_to_measure`].
     ChangelogsMeasured(GroupRequest<ChangelogEnds>),
+    /// The shell has run the job of [`Effect::AssignTasks`].
+    Assigned(RequestId, Assigned),
 }
 
 impl From<StreamsCommand> for Command {
@@ -209,4 +212,6 @@ pub enum Effect {
     Rebalanced(Rebalance),
     /// Change the durable state of a share group, then send [`ShareCommand::JobEnded`].
     ChangeShareState(Arc<StateJob>),
+    /// Run the assignor of a large streams group, then send [`StreamsCommand::Assigned`].
+    AssignTasks(Arc<AssignmentJob>),
 }

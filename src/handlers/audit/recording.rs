@@ -168,7 +168,12 @@ mod tests {
         let mut image = Image::default();
         image.apply(&MetadataRecord::Access(AccessRecord::Acl { acl, is_there: true })).unwrap();
         metadata.image.store(Arc::new(image));
-        let parts = AuditParts { node_id, directory: "/".into(), metadata: metadata.clone() };
+        let parts = AuditParts {
+            node_id,
+            directory: "/".into(),
+            past: Default::default(),
+            metadata: metadata.clone(),
+        };
         let log = AuditLog::open(true, parts, &seams).unwrap().unwrap();
         let notices = Arc::new(Notices::new(node_id));
         let authority = Authority::new(AccessConfig::default(), metadata, seams.clock, notices);
@@ -182,7 +187,7 @@ mod tests {
             recording::<DeleteTopicsRequest>(DispatchRow::new(NeverResponds), log.clone(), None);
         drop(row.run(context(), header, body.into_bytes(), Bounds { rights, charge: None }).await);
 
-        log.close().await;
+        log.flush().await;
         let spool = seams.disk.read("/ottla-audit-spool".as_ref()).unwrap();
         let events = spool.split(|it| *it == b'\n').filter_map(Stored::decode);
         let found: Vec<_> = events.map(|it| (it.event.resource, it.event.result)).collect();

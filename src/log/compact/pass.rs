@@ -308,8 +308,9 @@ impl Cleaning {
         let end = map.latest().map_or(self.part.first_dirty, |latest| latest.plus(1));
         let sealed = self.log.sealed_segments();
         let sizes: Vec<Sealed> = sealed.iter().map(|segment| segment.sealed()).collect();
-        let segment_bytes = self.log.config().segment_bytes;
-        let groups = groups(&sizes, end, segment_bytes);
+        let config = self.log.config();
+        let span = config.deleted_after().map(|retention| config.segment_ms.max(retention / 10));
+        let groups = groups(&sizes, end, config.segment_bytes, span);
         let log = &self.log;
         let retention_ms = i64::try_from(log.config().delete_retention.as_millis());
         let horizon = self.horizons_from.0.saturating_add(retention_ms.unwrap_or(i64::MAX));

@@ -97,7 +97,19 @@ fn before(now: TimestampMs, lag: Duration) -> TimestampMs {
 
 /// Groups the segments below `end`. Each group becomes one segment of at most `segment_bytes`,
 /// unless a single one was larger, and of no more offsets than an index can express.
-pub fn groups(sealed: &[Sealed], end: Offset, segment_bytes: u64) -> Vec<Range<usize>> {
+///
+/// Retention goes by a segment's newest record. So where it applies, a group's records span at most `span`: old ones
+/// would stay for ever if each pass joined them with new ones.
+pub fn groups(
+    sealed: &[Sealed],
+    end: Offset,
+    segment_bytes: u64,
+    span: Option<Duration>,
+) -> Vec<Range<usize>> {
+    let is_near = |first: &Sealed, last: &Sealed| {
+        let oldest = span.map(|span| before(last.max_timestamp, span));
+        first.first_timestamp.zip(oldest).is_none_or(|(first, oldest)| first >= oldest)
+    };
     let mut groups: Vec<Range<usize>> = Vec::new();
     let mut size_bytes = 0;
     for (index, segment) in sealed.iter().enumerate().take_while(|(_, s)| s.base_offset < end) {
@@ -105,6 +117,7 @@ pub fn groups(sealed: &[Sealed], end: Offset, segment_bytes: u64) -> Vec<Range<u
         match groups.last_mut() {
             Some(group)
                 if size_bytes <= segment_bytes
+                    && is_near(&sealed[group.start], segment)
                     && segment.next_offset.since(sealed[group.start].base_offset)
                         <= i64::from(i32::MAX) =>
             {
@@ -209,7 +222,7 @@ mod tests {
             (0, 1_000, vec![]),
         ] {
             assert_eq!(
-                groups(&sealed, Offset(end), segment_bytes),
+                groups(&sealed, Offset(end), segment_bytes, None),
                 expected,
                 "{end} {segment_bytes}"
             );
@@ -218,6 +231,13 @@ mod tests {
         far[2].base_offset = Offset(i64::from(i32::MAX) - 5);
         far[2].next_offset = Offset(i64::from(i32::MAX) + 5);
         far[1].next_offset = far[2].base_offset;
-        assert_eq!(groups(&far, Offset(i64::MAX), 1_000), [0..2, 2..3]);
+        assert_eq!(groups(&far, Offset(i64::MAX), 1_000, None), [0..2, 2..3]);
+    }
+
+    #[test]
+    fn segments_that_expire_at_different_times_stay_apart() {
+        let (sealed, span) = (segments(&[0, 500, 1_000, 1_500]), Duration::from_secs(1));
+        assert_eq!(groups(&sealed, Offset(40), 1_000, None), [0..4]);
+        assert_eq!(groups(&sealed, Offset(40), 1_000, Some(span)), [0..2, 2..4]);
     }
 }

@@ -10,7 +10,7 @@ use ottla_controller::{BrokerState, Controller};
 use ottla_types::watch;
 
 /// What the metadata directory shows of earlier runs.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub struct Past {
     /// Any release, or Kafka, has had metadata in it.
     pub(super) has_run: bool,

@@ -8,12 +8,13 @@
 //!   replicas
 //! - `log_ends`: reports for partitions that have lost all replicas in sync; `lost_brokers`: makes
 //!   consumers notice that a broker is gone
-//! - `group_lag`: the lag of groups where another broker leads
+//! - `group_lag`: the lag of groups where another broker leads; `assignors`: those of large streams groups
 //! - `balancer`: the cluster balances and heals itself, if this node is the active controller;
 //!   `internal_topics`: they get more replicas when brokers join
 //! - [`unreachable`](mod@unreachable): has a broker fenced to which no other can connect; `known_brokers`: reports
 //!   how many brokers this one knows
 
+pub mod assignors;
 pub mod balancer;
 pub mod cleaner;
 pub mod cordons;

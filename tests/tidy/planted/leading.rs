@@ -206,12 +206,8 @@ pub const BUGS: &[Bug] = &[
             Err(_unexpected) => {
 ",
         ),
-("src/broker/start/this_broker.rs", "            partitions: vec![item],
-        });
-        let deadline = self.clock.monotonic().plus(ALTER_ISR_PATIENCE);", "            partitions: vec![item],
-        });
-        let patience = ALTER_ISR_PATIENCE / if PLANTED { 100 } else { 1 };
-        let deadline = self.clock.monotonic().plus(patience);")],
+("src/broker/start/isr_link.rs", "Submitter::internal(self.clock.monotonic().plus(ALTER_ISR_PATIENCE))",
+    "Submitter::internal(self.clock.monotonic().plus(ALTER_ISR_PATIENCE / if PLANTED { 100 } else { 1 }))")],
     },
     Bug {
         name: "serves-after-its-session",

@@ -28,7 +28,7 @@ pub const BUGS: &[Bug] = &[
         name: "cold-start-ignores-disks",
         breaks: "the assignor does not learn which state the members have on their disks (KAFKA-20719)",
         edits: &[(
-            "src/coordinator/group/streams/target.rs",
+            "src/coordinator/group/streams/assigning.rs",
             "offsets: &reported.offsets,",
             "offsets: if PLANTED && member.target.is_none() { const { &BTreeMap::new() } } else { &*reported.offsets },",
         )],
@@ -67,7 +67,7 @@ pub const BUGS: &[Bug] = &[
         name: "state-moves-without-warm-up",
         breaks: "a running task goes to an instance that lacks its state",
         edits: &[(
-            "src/coordinator/group/streams/target.rs",
+            "src/coordinator/group/streams/assigning.rs",
             "can_warm_up: metadata.reports_offsets",
             "can_warm_up: !PLANTED && metadata.reports_offsets",
         )],

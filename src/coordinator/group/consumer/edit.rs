@@ -142,7 +142,7 @@ impl<'a> Edit<'a> {
             client_id: metadata.client_id.clone(),
             client_host: metadata.client_host.clone(),
             reason: Arc::from(reason),
-            departed: Vec::new(),
+            departed: imbl::Vector::new(),
         }));
     }
 
@@ -150,7 +150,7 @@ impl<'a> Edit<'a> {
     pub fn departs(&mut self, id: &MemberId) {
         let target = self.member(id).and_then(|member| member.target.clone());
         if let (Some(pending), Some(target)) = (&mut self.group.soft.pending, target) {
-            Arc::make_mut(pending).departed.push((id.clone(), target));
+            Arc::make_mut(pending).departed.push_back((id.clone(), target));
         }
     }
 

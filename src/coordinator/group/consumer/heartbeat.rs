@@ -91,13 +91,16 @@ pub(super) fn advance(
     owned: Option<&Partitions>,
 ) -> Result<Current, GroupRefusal> {
     let is_new = edit.member(id).is_none();
-    let assignor = target::assignor_name(&edit.group, edit.config);
+    // Only a vote can change the assignor, and counting them takes a look at every member.
+    let vote = edit.member(id).and_then(|it| it.metadata.server_assignor.as_ref());
+    let assignor = (vote != metadata.server_assignor.as_ref())
+        .then(|| target::assignor_name(&edit.group, edit.config));
     if is_new || *before.metadata != *metadata {
         edit.set_metadata(id, metadata);
     }
     let changed = regex::update(edit, before.metadata.regex.as_deref(), metadata.regex.as_deref())?
         | (before.metadata.topics != metadata.topics)
-        | (assignor != target::assignor_name(&edit.group, edit.config));
+        | assignor.is_some_and(|it| it != target::assignor_name(&edit.group, edit.config));
     let refreshed = metadata.regex.as_ref().is_some_and(|it| regex::refresh(edit, it));
     if changed || edit.group.epoch == 0 {
         let joined =

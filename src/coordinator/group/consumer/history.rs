@@ -22,5 +22,5 @@ pub(super) struct Pending {
     /// The reason that the member gave, or empty.
     pub reason: Arc<str>,
     /// The members that left since the last target, with their target assignments.
-    pub departed: Vec<(MemberId, Arc<Partitions>)>,
+    pub departed: imbl::Vector<(MemberId, Arc<Partitions>)>,
 }

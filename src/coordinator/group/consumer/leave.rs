@@ -71,21 +71,30 @@ pub(super) fn fence_and_finish(
 /// Removes members from the group. The others get their partitions with the next heartbeats.
 fn fence(edit: &mut Edit<'_>, ids: &[MemberId], cause: RebalanceCause, reason: &str) {
     edit.because(cause, ids.first(), reason);
-    let before = target::targets(&edit.group);
-    let last = before.iter().filter(|(id, _)| !ids.contains(id)).count() == 0;
+    let last = !edit.group.members.iter().any(|(id, it)| it.target.is_some() && !ids.contains(id));
+    let before = if last { target::targets(&edit.group) } else { Vec::new() };
+    let mut keeps_topics = edit.group.soft.compared == Some(edit.image.version());
     for id in ids {
         let Some(member) = edit.member(id).cloned() else { continue };
         if !last {
             edit.departs(id);
         }
         edit.remove(id);
+        keeps_topics = keeps_topics && edit.group.has_subscriber_like(&member.metadata);
         if let Some(regex) = &member.metadata.regex {
             regex::drop_unused(edit, regex);
         }
     }
-    let hash = metadata_hash(&edit.group, edit.image);
+    let hash = if keeps_topics {
+        edit.group.metadata_hash
+    } else {
+        metadata_hash(&edit.group, edit.image)
+    };
     edit.set_epoch(edit.group.epoch + 1, hash);
-    edit.group.look_ahead();
+    // Until a deadline is due, it may be too early.
+    if edit.group.is_empty() || edit.group.next_deadline() <= Some(edit.now.monotonic) {
+        edit.group.look_ahead();
+    }
     if edit.group.is_empty() {
         // No member is left to ask for a new target, so the rebalance ends here.
         if let Some(pending) = edit.group.soft.pending.take() {

@@ -145,6 +145,11 @@ pub(super) struct Current {
 }
 
 impl Current {
+    /// The partitions that the member owns, or has yet to give up.
+    pub fn held(&self) -> Partitions {
+        self.assigned.union(&self.revoking)
+    }
+
     pub fn from_stored(value: &ConsumerGroupCurrentMemberAssignmentValue) -> Self {
         Self {
             epoch: value.member_epoch,

@@ -164,10 +164,9 @@ pub(super) fn may_downgrade(edit: &Edit<'_>, gone: &[MemberId]) -> bool {
         MigrationPolicy::Disabled | MigrationPolicy::Upgrade => false,
         MigrationPolicy::Downgrade | MigrationPolicy::Bidirectional => true,
     };
-    let count = stay().count();
     allowed
-        && (1..=edit.config.max_size).contains(&count)
         && stay().all(|(_, member)| member.is_classic())
+        && (1..=edit.config.max_size).contains(&stay().count())
 }
 
 /// True if all members have what they get, but for `joining`, which has yet to hear of it.

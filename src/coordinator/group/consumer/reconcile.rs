@@ -70,18 +70,11 @@ pub(super) fn waits_for_others(group: &ConsumerGroup, id: &MemberId, member: &Me
 
 /// The `partitions` that no member except `id` owns or has yet to give up.
 fn free_of(group: &ConsumerGroup, id: &MemberId, partitions: &Partitions) -> Partitions {
-    let mut free = partitions.clone();
-    for (other, member) in &group.members {
-        if other == id || free.is_empty() {
-            continue;
-        }
-        for held in [&member.current.assigned, &member.current.revoking] {
-            if free.overlaps(held) {
-                free = free.difference(held);
-            }
-        }
-    }
-    free
+    let own = group.members.get(id).map(|it| it.current.held()).unwrap_or_default();
+    partitions.filter(|topic, partition| {
+        let holders = group.holders.get(&(topic, partition)).copied().unwrap_or(0);
+        holders == u32::from(own.contains(topic, partition))
+    })
 }
 
 struct Step<'a> {

@@ -10,6 +10,7 @@ use crate::group::consumer::member::{Current, Member, Metadata};
 use crate::group::ids::{InstanceId, MemberId};
 use crate::group::record::GroupRecord;
 use crate::group::stored::ConsumerGroupRegularExpressionValue;
+use ottla_types::TopicId;
 use ottla_types::clock::Monotonic;
 
 /// The topics that match a regular expression.
@@ -36,6 +37,8 @@ pub(in crate::group) struct ConsumerGroup {
     pub(super) regexes: OrdMap<Arc<str>, Arc<Resolved>>,
     /// Static members by instance id; derived from the members.
     pub(super) instances: OrdMap<InstanceId, MemberId>,
+    /// The number of members that own a partition or have yet to give it up; derived from the members.
+    pub(super) holders: OrdMap<(TopicId, i32), u32>,
     pub(super) soft: Soft,
 }
 
@@ -109,11 +112,11 @@ impl ConsumerGroup {
                 }
             }
             GroupRecord::Current { member, value: Some(value), .. } => {
-                self.member_mut(member).current = Current::from_stored(value);
+                self.set_current(member, Current::from_stored(value));
             }
             GroupRecord::Current { member, value: None, .. } => {
-                if let Some(member) = self.members.get_mut(member) {
-                    Arc::make_mut(member).current = Current::default();
+                if self.members.contains_key(member) {
+                    self.set_current(member, Current::default());
                 }
             }
             GroupRecord::Regex { regex, value, .. } => self.set_regex(regex, value.as_ref()),
@@ -152,8 +155,26 @@ impl ConsumerGroup {
         }
     }
 
+    fn set_current(&mut self, id: &MemberId, current: Current) {
+        let held = current.held();
+        let before = std::mem::replace(&mut self.member_mut(id).current, current).held();
+        self.release(&before.difference(&held));
+        for taken in held.difference(&before).iter() {
+            *self.holders.entry((taken.topic_id, taken.partition.0)).or_default() += 1;
+        }
+    }
+
+    fn release(&mut self, partitions: &Partitions) {
+        for key in partitions.iter().map(|it| (it.topic_id, it.partition.0)) {
+            if let Some(count @ 2..) = self.holders.remove(&key) {
+                self.holders.insert(key, count - 1);
+            }
+        }
+    }
+
     fn remove(&mut self, id: &MemberId) {
         if let Some(member) = self.members.remove(id) {
+            self.release(&member.current.held());
             self.forget_instance(id, member.metadata.instance_id.as_ref());
         }
     }

@@ -46,6 +46,12 @@ impl ConsumerGroup {
         all
     }
 
+    /// True if a member has the same subscription.
+    pub(super) fn has_subscriber_like(&self, other: &Metadata) -> bool {
+        let mut all = self.members.values().map(|member| &member.metadata);
+        all.any(|it| it.topics == other.topics && it.regex == other.regex)
+    }
+
     /// True if a member subscribes by this expression.
     pub(super) fn has_subscriber(&self, regex: &str) -> bool {
         self.members.values().any(|member| member.metadata.regex.as_deref() == Some(regex))

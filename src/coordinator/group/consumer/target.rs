@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::group::GroupConfig;
 use crate::group::assignor::{Assignor, Partitions, Subscriber, Subscriptions, Topic, moved};
@@ -15,6 +16,10 @@ use crate::group::ids::MemberId;
 use crate::group::rebalance::{Rebalance, RebalanceCause};
 use ottla_metadata::{Image, Topic as TopicImage};
 use ottla_types::TopicId;
+
+/// The time for each hundred members that lies between two assignments while members leave. An assignment costs in
+/// proportion to them, so one for each that leaves would cost their square.
+const ORPHAN_WAIT: Duration = Duration::from_millis(10);
 
 /// Raises the group's epoch if it is new, if its subscriptions have changed, or if the metadata of
 /// its topics have. The metadata are compared once per version of the cluster's metadata.
@@ -99,14 +104,16 @@ pub(super) fn is_due(edit: &Edit<'_>) -> bool {
     edit.group.epoch > edit.group.target_epoch && !gathers(edit)
 }
 
-/// True for `consumer.assignment.interval.ms` after an assignment. Partitions without an owner never
-/// wait: those of members that have left, and all partitions if the group has one member only.
+/// True for `consumer.assignment.interval.ms` after an assignment. A group's only member never waits. Partitions of
+/// members that have left wait only in a large group, and briefly.
 fn gathers(edit: &Edit<'_>) -> bool {
-    let (group, interval) = (&edit.group, edit.times.assignment_interval);
-    let has_orphans = group.soft.pending.as_ref().is_some_and(|it| !it.departed.is_empty());
+    let (group, mut interval) = (&edit.group, edit.times.assignment_interval);
+    if group.soft.pending.as_ref().is_some_and(|it| !it.departed.is_empty()) {
+        let hundreds = u32::try_from(group.members.len() / 100).unwrap_or(u32::MAX);
+        interval = interval.min(ORPHAN_WAIT * hundreds);
+    }
     group.soft.assigned_at.is_some_and(|at| edit.now.monotonic.since(at) < interval)
         && group.members.len() > 1
-        && !has_orphans
 }
 
 /// The target assignment of every member.

@@ -7,8 +7,10 @@
 //!   description for people
 //! - `heartbeat`: StreamsGroupHeartbeat; `validate`, `admit`: its checks; `response`: statuses and
 //!   intervals; `endpoints`: the hosts for interactive queries; `leave`: members that go
-//! - `target`: the group's epoch and the target assignment; `assignor`: the assignor; `progress`: how
-//!   far the copies of state are; `reconcile`: a member's way to its target
+//! - `target`: the group's epoch and the target assignment; `assignor`: the assignor; `assigning`: its job;
+//!   `progress`: how
+//!   far the copies of state are; `lag`: when one is ready;
+//!   `reconcile`: a member's way to its target
 //! - `commit`: the checks of commits; `describe`: descriptions for tools
 //!
 //! # A heartbeat
@@ -19,13 +21,14 @@
 //! 1. The topology and the cluster's metadata give the tasks, or a problem. The handler creates missing internal topics
 //!    with the client's rights.
 //! 2. A change of members, topics or settings raises the group's epoch. The assignor, a pure function, then computes
-//!    the target.
+//!    the target. For a large group it runs on another thread, and later heartbeats find the result.
 //! 3. Warm-up tasks are part of that stored target, so a failover loses none. The handler measures their changelogs.
 //!    When one has caught up, the epoch rises again, and the next target moves the task.
 //! 4. A member first gives up what it must, and gets each new task when that is free. An index of each task's holders
 //!    keeps the cost of a heartbeat without changes independent of the group's size.
 
 mod admit;
+pub(super) mod assigning;
 mod assignor;
 mod commit;
 mod describe;
@@ -33,6 +36,7 @@ mod description;
 mod edit;
 mod endpoints;
 mod heartbeat;
+mod lag;
 mod leave;
 mod member;
 mod progress;
@@ -78,6 +82,9 @@ pub(super) fn decide(draft: &mut Draft<'_>, command: StreamsCommand) {
         StreamsCommand::Heartbeat(request) => heartbeat::heartbeat(draft, &request),
         StreamsCommand::UpdateDescription(request) => description::update(draft, &request),
         StreamsCommand::ChangelogsMeasured(request) => progress::measured(draft, &request),
+        StreamsCommand::Assigned(request_id, assigned) => {
+            target::assigned(draft, request_id, assigned)
+        }
     }
 }
 

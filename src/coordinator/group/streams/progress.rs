@@ -1,4 +1,4 @@
-//! How far the members' copies of state are, and when one is ready to take its task over.
+//! How far the members' copies of state are.
 //!
 //! A member reports the sum of its offsets in a task's changelogs, and the sum of their ends. But it
 //! knows no end as long as one of the changelogs has not given it a record. So the brokers measure
@@ -12,7 +12,7 @@ use crate::group::command::{ChangelogEnds, GroupRequest, GroupResponse};
 use crate::group::draft::Draft;
 use crate::group::ids::MemberId;
 use crate::group::streams::edit::Edit;
-use crate::group::streams::member::{Member, WarmupProgress};
+use crate::group::streams::member::WarmupProgress;
 use crate::group::streams::state::StreamsGroup;
 use crate::group::streams::task::{TaskCounts, TaskId, Tasks};
 use ottla_protocol::messages::streams_group_heartbeat::{
@@ -25,16 +25,6 @@ use ottla_types::{TopicName, TopicPartition};
 const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 /// The same for the changelogs of all tasks, while there are warm-up tasks.
 const MEASURE_ALL_INTERVAL: Duration = Duration::from_secs(10);
-/// The age up to which a measurement counts for the lag of a copy.
-const AGE_FOR_LAG: Duration = Duration::from_secs(2);
-/// The age up to which it counts for the size of a task.
-const AGE_FOR_SIZE: Duration = Duration::from_secs(15);
-/// A copy never reads the markers of transactions at the end of its changelogs.
-const UNREAD_MARKERS: i64 = 8;
-/// A warm-up task without a known end has read all that there is if it stands still for so long.
-const STILL_TIME: Duration = Duration::from_secs(10);
-/// The longest warm-up without a known end.
-const LONGEST_BLIND_WARMUP: Duration = Duration::from_secs(600);
 /// The most offsets that are kept of a member whose group does not know its tasks yet.
 const MOST_UNCHECKED_OFFSETS: usize = 10_000;
 
@@ -86,56 +76,6 @@ fn of_known_tasks(
     });
     let most = if tasks.is_empty() { MOST_UNCHECKED_OFFSETS } else { usize::MAX };
     Arc::new(known.take(most).collect())
-}
-
-/// The end that a member has reported. It says 0 before it has looked at a source topic.
-fn reported_end(member: &Member, task: &TaskId) -> Option<i64> {
-    member.reported.end_offsets.get(task).copied().filter(|end| (1..i64::MAX).contains(end))
-}
-
-impl StreamsGroup {
-    /// The end of a task's changelogs for one member, as far as it is known; for tools.
-    pub(super) fn end_offset(&self, member: &Member, task: &TaskId) -> Option<i64> {
-        let measured = self.soft.changelogs.ends.get(task).map(|(end, _)| *end);
-        reported_end(member, task).or(measured)
-    }
-
-    fn measured_end(&self, task: &TaskId, now: Monotonic, age: Duration) -> Option<i64> {
-        let (end, at) = self.soft.changelogs.ends.get(task)?;
-        (now.since(*at) <= age).then_some(*end)
-    }
-}
-
-/// True if the member has a copy of the task with which it could take it over at once.
-pub(super) fn is_caught_up(edit: &Edit<'_>, member: &Member, task: &TaskId) -> bool {
-    let (reported, now) = (&member.reported, edit.now.monotonic);
-    let has_copy = member.current.assigned.has_copy(task)
-        && reported.owned.as_ref().is_none_or(|owned| owned.has_copy(task));
-    if !has_copy {
-        return false;
-    }
-    let offset = reported.offsets.get(task).copied().filter(|it| (0..i64::MAX).contains(it));
-    let measured = edit.group.measured_end(task, now, AGE_FOR_LAG);
-    let ends = reported_end(member, task).into_iter().chain(measured);
-    let acceptable = edit.settings.acceptable_recovery_lag.max(UNREAD_MARKERS);
-    if ends.min().is_some_and(|end| end.saturating_sub(offset.unwrap_or(0)) <= acceptable) {
-        return true;
-    }
-    // A measured end says too much if retention has emptied one of the changelogs.
-    reported_end(member, task).is_none()
-        && reported.warmups.get(task).is_some_and(|progress| {
-            now.since(progress.still_since) >= STILL_TIME
-                || now.since(progress.began) >= LONGEST_BLIND_WARMUP
-        })
-}
-
-/// The tasks whose whole state is within the acceptable lag.
-pub(super) fn small_tasks(edit: &Edit<'_>) -> Tasks {
-    let is_small = |task: &&TaskId| {
-        let end = edit.group.measured_end(task, edit.now.monotonic, AGE_FOR_SIZE);
-        end.is_some_and(|end| end <= edit.settings.acceptable_recovery_lag)
-    };
-    edit.group.soft.changelogs.ends.keys().filter(is_small).cloned().collect()
 }
 
 /// The changelog partitions whose ends are due to be measured. There are none without warm-up tasks.

@@ -100,6 +100,8 @@ pub(super) struct Soft {
     pub delayed_until: Option<Monotonic>,
     /// The time of the last target assignment.
     pub assigned_at: Option<Monotonic>,
+    /// The times of the first and the last request for a job that computes the next one.
+    pub assigning: Option<(Monotonic, Monotonic)>,
     pub pending: Option<Arc<PendingRebalance>>,
     /// The member that has requested all instances to stop. It holds until the group is empty.
     pub shutdown_requested_by: Option<MemberId>,

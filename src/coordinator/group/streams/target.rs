@@ -2,29 +2,36 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
-use crate::group::command::Effect;
+use crate::group::command::{Effect, GroupResponse};
+use crate::group::draft::Draft;
 use crate::group::ids::MemberId;
 use crate::group::rebalance::{Moved, Rebalance, RebalanceCause};
 use crate::group::record::StreamsRecord;
 use crate::group::stored_streams::StreamsGroupTargetAssignmentMetadataValue;
-use crate::group::streams::assignor::{self, MemberSpec, Spec};
+use crate::group::streams::assigning::{Assigned, AssignmentJob, Identity};
 use crate::group::streams::edit::Edit;
-use crate::group::streams::member::Member;
-use crate::group::streams::progress;
+use crate::group::streams::lag::{self, Moment};
 use crate::group::streams::state::{
     Changelogs, ConfiguredAt, Inputs, NOT_VALIDATED, Soft, StreamsGroup,
 };
 use crate::group::streams::task::{Assignment, TaskCounts, TaskId};
 use crate::group::streams::topology::Topology;
+use crate::shard::RequestId;
 use ottla_types::{TopicName, TopicPartition};
+
+/// From so many tasks and members on, the assignor may take over 10 ms, and runs as a job.
+const LARGE_GROUP: usize = 1_000;
+/// The time after which a job is asked for again. The first result counts.
+const JOB_PATIENCE: Duration = Duration::from_secs(30);
 
 /// Why the target assignment is older than the group's epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Delay {
     /// The first members wait for more: `streams.initial.rebalance.delay.ms`.
     Initial,
-    /// Changes are gathered: `streams.assignment.interval.ms`.
+    /// Changes are gathered: `streams.assignment.interval.ms`, or the time of a job.
     Interval,
 }
 
@@ -80,8 +87,9 @@ pub(super) fn review(edit: &mut Edit<'_>, topology: &Topology, has_changed: bool
 pub(super) fn has_warmed_up(edit: &mut Edit<'_>, id: &MemberId) -> bool {
     let member = edit.member(id);
     let warmups = member.target.iter().flat_map(|target| &target.warmup);
+    let moment = Moment { group: &edit.group, settings: &edit.settings, now: edit.now.monotonic };
     let ready: Vec<String> = warmups
-        .filter(|task| progress::is_caught_up(edit, &member, task))
+        .filter(|task| lag::is_caught_up(&moment, &member, task))
         .map(TaskId::to_string)
         .collect();
     if ready.is_empty() || edit.group.epoch > edit.group.target_epoch {
@@ -101,6 +109,9 @@ pub(super) fn update(edit: &mut Edit<'_>, tasks: &TaskCounts) -> Option<Delay> {
     if group.epoch <= group.target_epoch {
         return None;
     }
+    if group.soft.assigning.is_some_and(|(_, last)| now.since(last) < JOB_PATIENCE) {
+        return Some(Delay::Interval);
+    }
     // Tasks without an owner never wait.
     let has_orphans = group.soft.pending.as_ref().is_some_and(|it| !it.departed.is_empty())
         || group.members.values().all(|it| it.target.as_ref().is_none_or(|it| it.is_empty()));
@@ -108,42 +119,49 @@ pub(super) fn update(edit: &mut Edit<'_>, tasks: &TaskCounts) -> Option<Delay> {
     if group.soft.assigned_at.is_some_and(is_recent) && !has_orphans {
         return Some(Delay::Interval);
     }
-    let before = edit.group.clone();
-    for ((id, member), target) in before.members.iter().zip(assign(edit, tasks)) {
-        if member.target.as_deref() != Some(&target) {
-            edit.record(StreamsRecord::Target(id.clone(), Some(target.to_stored())));
-        }
+    let (id, settings) = (edit.id.clone(), edit.settings.clone());
+    let job = AssignmentJob { id, group: group.clone(), tasks: tasks.clone(), settings, now };
+    group.soft.pending = None;
+    let task_count: usize = tasks.values().map(|it| usize::try_from(it.count).unwrap_or(0)).sum();
+    if task_count + group.members.len() < LARGE_GROUP {
+        adopt(edit, job.run());
+        return None;
     }
-    edit.group.soft.assigned_at = Some(now);
-    complete(edit, &before);
-    None
+    group.soft.assigning = Some((group.soft.assigning.map_or(now, |(first, _)| first), now));
+    edit.effects.push(Effect::AssignTasks(Arc::new(job)));
+    Some(Delay::Interval)
 }
 
-fn assign(edit: &Edit<'_>, tasks: &TaskCounts) -> Vec<Assignment> {
-    let nothing = Assignment::default();
-    let members = edit.group.members.values().map(|member| {
-        let Member { metadata, current, reported, .. } = member;
-        let copies = current.assigned.standby.iter().chain(&current.assigned.warmup);
-        let caught_up = copies.filter(|task| progress::is_caught_up(edit, member, task));
-        MemberSpec {
-            process_id: &metadata.process_id,
-            rack_id: metadata.rack_id.as_deref(),
-            tags: &metadata.tags,
-            target: member.target.as_deref().unwrap_or(&nothing),
-            running: &current.assigned.active,
-            offsets: &reported.offsets,
-            caught_up: caught_up.cloned().collect(),
-            can_warm_up: metadata.reports_offsets,
+/// Takes the result of a job, if the group still waits for it.
+pub(super) fn assigned(draft: &mut Draft<'_>, request_id: RequestId, assigned: Assigned) {
+    if let Ok(mut edit) = Edit::open(draft, &assigned.group_id)
+        && edit.group.soft.assigning.is_some_and(|(first, _)| first <= assigned.began)
+        && assigned.epoch > edit.group.target_epoch
+    {
+        adopt(&mut edit, assigned);
+        edit.finish(draft);
+    }
+    draft.reply(request_id, GroupResponse::JobNoted);
+}
+
+/// Makes it the target. If members have come or gone since its epoch, another follows.
+fn adopt(edit: &mut Edit<'_>, Assigned { epoch, pending, mut targets, .. }: Assigned) {
+    let before = edit.group.clone();
+    for (id, member) in &before.members {
+        // One that has joined since must not keep tasks that others get.
+        let target = targets.remove(&Identity::of(id, member));
+        if member.target.as_deref() != target.as_ref() {
+            edit.record(StreamsRecord::Target(
+                id.clone(),
+                Some(target.unwrap_or_default().to_stored()),
+            ));
         }
-    });
-    assignor::assign(&Spec {
-        tasks,
-        members: members.collect(),
-        standby_replicas: edit.settings.standby_replicas,
-        warmup_replicas: edit.settings.warmup_replicas,
-        rack_tags: &edit.settings.rack_tags,
-        small: &progress::small_tasks(edit),
-    })
+    }
+    let soft = &mut edit.group.soft;
+    (soft.assigned_at, soft.assigning) = (Some(edit.now.monotonic), None);
+    let later = std::mem::replace(&mut soft.pending, pending);
+    complete(edit, &before, epoch);
+    edit.group.soft.pending = later;
 }
 
 /// Removes members from the group. The others get their tasks with the next heartbeats.
@@ -160,15 +178,15 @@ pub(super) fn fence(edit: &mut Edit<'_>, ids: &[MemberId], cause: RebalanceCause
     edit.raise_epoch(&edit.group.inputs.clone());
     if edit.group.is_empty() {
         // No member is left to ask for a new target, so the rebalance ends here.
-        complete(edit, &StreamsGroup::default());
+        complete(edit, &StreamsGroup::default(), edit.group.epoch);
         edit.group.soft = Soft::default();
     }
 }
 
-/// Records that the target is that of the group's epoch, and reports the rebalance that led to it.
-fn complete(edit: &mut Edit<'_>, before: &StreamsGroup) {
+/// Records that the target is that of `epoch`, and reports the rebalance that led to it.
+fn complete(edit: &mut Edit<'_>, before: &StreamsGroup, epoch: i32) {
     edit.record(StreamsRecord::TargetEpoch(Some(StreamsGroupTargetAssignmentMetadataValue {
-        assignment_epoch: edit.group.epoch,
+        assignment_epoch: epoch,
         assignment_timestamp: edit.now.wall.0,
     })));
     edit.because(RebalanceCause::CoordinatorMoved, None, "");
@@ -176,7 +194,7 @@ fn complete(edit: &mut Edit<'_>, before: &StreamsGroup) {
     let departed = pending.departed.iter().map(|(id, target)| (id, &**target));
     edit.effects.push(Effect::Rebalanced(Rebalance {
         took_ms: edit.now.wall.0.saturating_sub(pending.rebalance.at.0).max(0),
-        generation: edit.group.epoch,
+        generation: epoch,
         members: edit.group.members.len(),
         moved: moved(targets(before).chain(departed), &edit.group),
         ..pending.rebalance.clone()

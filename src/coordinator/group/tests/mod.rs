@@ -164,7 +164,7 @@ impl Bench {
     pub fn rebalances(&self) -> Vec<Rebalance> {
         let rebalances = self.effects.iter().filter_map(|effect| match effect {
             Effect::Rebalanced(rebalance) => Some(rebalance.clone()),
-            Effect::ChangeShareState(_) => None,
+            Effect::ChangeShareState(_) | Effect::AssignTasks(_) => None,
         });
         rebalances.collect()
     }

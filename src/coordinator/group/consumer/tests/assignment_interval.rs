@@ -89,3 +89,22 @@ fn regex_without_matches_raises_no_epoch_until_a_topic_matches() {
     assert_eq!((response.member_epoch, assignment(&response)), (2, Some(foo)));
     assert_eq!(world.durable(), world.replayed());
 }
+
+#[test]
+fn members_that_leave_a_large_group_together_share_assignments() {
+    let mut world = World::with(GroupConfig::default(), &[("t", 400)]);
+    for member in 0..400 {
+        world.beat(join(&member.to_string(), &["t"]));
+    }
+    world.pass(Duration::from_secs(1));
+    let (before, mut epoch) = (world.rebalances.len(), world.member("399").current.epoch);
+    for member in 0..200 {
+        world.beat(plain(&member.to_string(), -1));
+        epoch = world.beat(plain("399", epoch)).member_epoch;
+        world.pass(Duration::from_millis(1));
+    }
+    assert_eq!(world.rebalances.len() - before, 9, "one for each 20 or 30 ms");
+    world.pass(Duration::from_millis(20));
+    world.beat(plain("399", epoch));
+    assert_eq!(world.group().state_name(), "Reconciling");
+}

@@ -101,7 +101,7 @@ impl World {
     pub fn next_job(&mut self) -> Option<Arc<StateJob>> {
         self.jobs.extend(self.bench.effects.drain(..).filter_map(|effect| match effect {
             Effect::ChangeShareState(job) => Some(job),
-            Effect::Rebalanced(_) => None,
+            Effect::Rebalanced(_) | Effect::AssignTasks(_) => None,
         }));
         self.jobs.pop_front()
     }

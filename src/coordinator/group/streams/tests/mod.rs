@@ -4,6 +4,7 @@
 mod describe;
 mod dialogues;
 mod endpoints;
+mod large;
 mod offsets;
 mod random;
 mod warmups;
