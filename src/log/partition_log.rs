@@ -674,6 +674,11 @@ impl Log {
         }
     }
 
+    /// True once the log is being deleted or moved, or the node stops. Work that then fails is worth no warning.
+    pub fn is_closing(&self) -> bool {
+        self.is_closing.load(Ordering::Acquire)
+    }
+
     /// Fails if the log is closed or poisoned. A full disk does not matter: work that frees space,
     /// or needs next to none, goes on.
     pub(crate) fn check_open(&self) -> Result<(), StorageError> {
@@ -681,7 +686,7 @@ impl Log {
             let reason = self.poison.lock().clone().unwrap_or_default();
             return Err(StorageError::Poisoned(reason));
         }
-        if self.is_closing.load(Ordering::Acquire) {
+        if self.is_closing() {
             return Err(StorageError::Poisoned("the log was closed".to_owned()));
         }
         self.shared.check_online()

@@ -219,6 +219,7 @@ impl<'a> Rounds<'a> {
     fn report<T>(&self, work: Work, outcome: Result<T, Setback>) -> Result<Option<T>, ErrorCode> {
         let (result, sentence) = match outcome {
             Ok(result) => (Some(result), None),
+            Err(Setback::Failed(_)) if self.claim.partition.log().is_closing() => return Ok(None),
             Err(Setback::Failed(sentence)) => (None, Some(sentence)),
             Err(Setback::ClaimLost(error)) => return Err(error),
         };

@@ -9,7 +9,10 @@ use uuid::Uuid;
 use super::world::{Node, seams};
 use ottla_net::HostPort;
 use ottla_protocol::messages::api_versions::ApiVersionsResponse;
-use ottla_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
+use ottla_protocol::messages::delete_topics::DeleteTopicsRequest;
+use ottla_protocol::messages::fetch::{
+    FetchPartition, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic,
+};
 use ottla_protocol::messages::find_coordinator::FindCoordinatorRequest;
 use ottla_protocol::messages::init_producer_id::InitProducerIdRequest;
 use ottla_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
@@ -240,5 +243,21 @@ async fn fetch_reports_an_unknown_topic_id_at_once_and_keeps_it_out_of_sessions(
     assert_ne!(response.session_id, 0);
     let response = connection.call(&fetch_of(&[unknown], response.session_id, 1)).await.unwrap();
     assert_eq!(errors(&response), (ErrorCode::FetchSessionTopicIdError.code(), vec![]));
+
+    // A session can forget a topic that was deleted.
+    let session = connection.call(&request).await.unwrap().session_id;
+    let deletion = DeleteTopicsRequest {
+        topic_names: vec!["orders".into()],
+        timeout_ms: 60_000,
+        ..Default::default()
+    };
+    assert_eq!(connection.call_at(5, &deletion).await.unwrap().responses[0].error_code, 0);
+    let forgotten = ForgottenTopic { topic_id: known, partitions: vec![0], ..Default::default() };
+    let request = FetchRequest {
+        forgotten_topics_data: vec![forgotten],
+        max_wait_ms: 0,
+        ..fetch_of(&[], session, 1)
+    };
+    assert_eq!(errors(&connection.call(&request).await.unwrap()), (0, vec![]));
     node.stop().await;
 }

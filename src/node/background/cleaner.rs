@@ -138,10 +138,11 @@ impl Cleaner {
     async fn roll_what_is_overdue(&self, logs: &[Arc<Log>]) {
         let Some(now) = self.clock.expiry_time() else { return };
         for log in logs.iter().filter(|log| log.must_roll_for_compaction(now)) {
-            let (name, log) = (log.topic_partition().clone(), Arc::clone(log));
-            let roll = move || log.roll_for_compaction_blocking(now);
+            let (name, rolling) = (log.topic_partition(), Arc::clone(log));
+            let roll = move || rolling.roll_for_compaction_blocking(now);
             match offload(&*self.offload, roll).await.map_err(StorageError::from) {
                 Ok(Ok(_)) => {}
+                _ if log.is_closing() => {}
                 Ok(Err(error)) | Err(error) => {
                     tracing::warn!(log = %name, %error, "cannot close the active segment, so it is not compacted yet");
                 }

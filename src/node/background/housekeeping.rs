@@ -49,6 +49,7 @@ async fn apply_retention(replicas: &Replicas, clock: &dyn Clock) {
         match partition.apply_retention(clock.expiry_time().unwrap_or_default()).await {
             Ok(0) => {}
             Ok(removed) => tracing::info!(log = %name, removed, "old segments removed"),
+            Err(_) if partition.log().is_closing() => {}
             Err(error) => tracing::warn!(log = %name, %error, "old segments could not be removed"),
         }
     }

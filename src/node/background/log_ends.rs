@@ -18,7 +18,7 @@ use ottla_controller::machine::{
 };
 use ottla_controller::{Controller, Submitter};
 use ottla_log::{LogDirectory, Remains};
-use ottla_metadata::{Image, MetadataSource};
+use ottla_metadata::{Image, MetadataSource, broker_delta};
 use ottla_types::text::first_of;
 use ottla_types::{
     BrokerEpoch, Clock, LeaderEpoch, NodeId, Offset, PartitionId, TopicId, TopicPartition,
@@ -60,7 +60,7 @@ impl LogEndReports {
     /// Reports this broker's offline partitions until they have leaders.
     pub async fn run(self) {
         let mut versions = self.metadata.subscribe();
-        let mut explain_at = None;
+        let (mut explain_at, mut calm) = (None, None);
         // Only a log of an earlier run can be ahead of the metadata.
         let at_start = self.directories.iter().flat_map(|directory| directory.logs());
         let mut unchecked: BTreeSet<_> =
@@ -68,7 +68,12 @@ impl LogEndReports {
         loop {
             versions.borrow_and_update();
             let image = self.metadata.image();
-            let mut logs = awaited(&image, self.node_id, &self.directories);
+            let is_awaited = self.is_awaited(&image, calm.take());
+            calm = (!is_awaited).then(|| Arc::clone(&image));
+            let mut logs = match is_awaited {
+                true => awaited(&image, self.node_id, &self.directories),
+                false => Vec::new(),
+            };
             let lost: Vec<_> =
                 logs.iter().filter(|(log, _)| is_lost(&image, log)).cloned().collect();
             logs.extend(self.ahead(&image, &mut unchecked).into_iter().map(|log| (log, None)));
@@ -99,6 +104,14 @@ impl LogEndReports {
             // stays offline.
             let _ = tokio::time::timeout(PATIENCE, versions.changed()).await;
         }
+    }
+
+    /// True if a partition waits for this broker's log end. None did in `calm`, so only the changes since count.
+    fn is_awaited(&self, image: &Image, calm: Option<Arc<Image>>) -> bool {
+        let Some(calm) = calm else { return awaits_log_end(image, self.node_id).next().is_some() };
+        let changed = broker_delta(&calm, image, self.node_id);
+        let mut changed = changed.leaders.iter().chain(&changed.followers);
+        changed.any(|replica| replica.partition.compares_log_of(self.node_id))
     }
 
     /// Returns the logs that are ahead of the metadata and were last in sync. Drops those that are not ahead from `unchecked`.

@@ -13,11 +13,13 @@ use super::request::PartitionFetch;
 use super::session::Session;
 use crate::partition::Partition;
 use ottla_protocol::messages::fetch::FetchResponse;
-use ottla_types::{ErrorCode, NodeId, PartitionId, TopicId, TopicIdPartition, TopicName};
+use ottla_types::{
+    ErrorCode, Monotonic, NodeId, PartitionId, TopicId, TopicIdPartition, TopicName,
+};
 
 /// While partitions that have become quiet are in other lanes, this one waits only for so long, so that they can join.
 const JOINING_WAIT: Duration = Duration::from_millis(20);
-/// After each fetch, one partition in so many is looked at: something may have changed on this side alone.
+/// In the time of a long poll, one partition in so many is looked at: something may have changed on this side alone.
 const CHECKED_SHARE: usize = 16;
 
 /// A partition that waits for news, and the fetch that the leader knows of it.
@@ -36,6 +38,7 @@ pub(super) struct QuietLane {
     left: BTreeMap<TopicIdPartition, TopicName>,
     completes_soon: bool,
     checked_to: Option<TopicIdPartition>,
+    checked_at: Monotonic,
 }
 
 impl QuietLane {
@@ -141,9 +144,15 @@ impl QuietLane {
     /// time, and all while a disk is full. A replica without room must not seem to keep up.
     pub(super) fn check(&mut self, peers: &Peers) -> Vec<Member> {
         let is_any_full = peers.is_any_directory_full();
+        let now = peers.context.clock.monotonic();
+        let passed = now.since(std::mem::replace(&mut self.checked_at, now)).as_millis().max(1);
+        // By time, or each partition that wakes would cost a look at thousands.
+        let fetches = (peers.context.options.fetch_wait_max.as_millis() / passed).max(1);
         let count = match is_any_full {
             true => self.waiting.len(),
-            false => self.waiting.len().div_ceil(CHECKED_SHARE),
+            false => {
+                self.waiting.len().div_ceil(CHECKED_SHARE * usize::try_from(fetches).unwrap_or(1))
+            }
         };
         let from = self.checked_to.take().map_or(Bound::Unbounded, Bound::Excluded);
         let from = if is_any_full { Bound::Unbounded } else { from };

@@ -200,7 +200,9 @@ impl Followed {
         let due = self.partition.past_local_retention();
         let (seen_end, notice) = lookout.seen_end(&self.known.objects, due).await;
         self.partition.follow_tiered_ends(&self.followed, end, Some(seen_end)).await;
-        if let Err(error) = self.partition.apply_local_retention().await {
+        if let Err(error) = self.partition.apply_local_retention().await
+            && !self.partition.log().is_closing()
+        {
             tracing::warn!(partition = %self.partition.topic_partition(), %error, "local retention has failed");
         }
         notice

@@ -8,6 +8,7 @@
 
 pub(crate) mod session;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -266,13 +267,20 @@ impl Fetch {
     }
 
     fn forgotten(&self, request: &FetchRequest, version: i16) -> Vec<TopicPartition> {
-        let mut topic_partitions = Vec::new();
+        let (mut topic_partitions, mut deleted) = (Vec::new(), BTreeSet::new());
         for topic in &request.forgotten_topics_data {
-            let name = self.name(&topic.topic, TopicId(topic.topic_id), version);
-            let Some(name) = name else { continue };
-            let named =
-                topic.partitions.iter().map(|&index| TopicPartition::new(name.clone(), index));
-            topic_partitions.extend(named);
+            let (topic_id, indexes) = (TopicId(topic.topic_id), topic.partitions.iter().copied());
+            match self.name(&topic.topic, topic_id, version) {
+                Some(name) => topic_partitions
+                    .extend(indexes.map(|index| TopicPartition::new(name.clone(), index))),
+                None => deleted.extend(
+                    indexes
+                        .map(|index| TopicIdPartition { topic_id, partition: PartitionId(index) }),
+                ),
+            }
+        }
+        if !deleted.is_empty() {
+            topic_partitions.extend(self.sessions.lock().names_of(request.session_id, &deleted));
         }
         topic_partitions
     }

@@ -200,6 +200,15 @@ impl Sessions {
         Ok(Entered { context, wanted, idle: session.idle_watch() })
     }
 
+    /// The names under which a session has these partitions. The metadata no longer knows those of a deleted topic.
+    pub fn names_of(&self, session: i32, ids: &BTreeSet<TopicIdPartition>) -> Vec<TopicPartition> {
+        let entries = self.sessions.get(&session).into_iter().flat_map(|it| &it.entries);
+        entries
+            .filter(|(_, it)| ids.contains(&it.wanted.id))
+            .map(|(name, _)| name.clone())
+            .collect()
+    }
+
     /// Ends the sessions that their clients have abandoned.
     pub fn expire(&mut self, now: Monotonic) {
         self.sessions.retain(|_, session| {
