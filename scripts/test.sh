@@ -12,7 +12,7 @@
 #   ./scripts/test.sh changed    the crates that a change touches (scripts/changed.sh)
 #   ./scripts/test.sh            what CI runs: format lint scripts unit exports console kafka java packages cluster clients
 #                                tiering schemas deny containers compose
-#   ./scripts/test.sh long       what takes hours: seeds planted takeover mirror docs kubernetes installs modules kafka_suite
+#   ./scripts/test.sh long       what takes hours: seeds planted soak takeover mirror docs kubernetes installs modules kafka_suite
 #   ./scripts/test.sh NAME...    only these parts
 set -uo pipefail
 cd "$(dirname "$0")/.."
@@ -23,7 +23,7 @@ export CARGO_TERM_COLOR=${CARGO_TERM_COLOR:-never}
 quick=(format lint scripts)
 left_lane=(unit exports console kafka java packages)
 right_lane=(cluster clients tiering schemas deny containers compose)
-long=(seeds planted takeover mirror docs kubernetes installs modules kafka_suite)
+long=(seeds planted soak takeover mirror docs kubernetes installs modules kafka_suite)
 known=("${quick[@]}" "${left_lane[@]}" "${right_lane[@]}" "${long[@]}")
 case ${1:-} in
   changed) shift; exec ./scripts/changed.sh "$@" ;;
@@ -139,6 +139,7 @@ deny() {
 seeds() { ./scripts/sim.sh --minutes "${SIM_MINUTES:-120}"; }
 
 planted() { ./scripts/planted.sh; }
+soak() { ./tests/soak/run.sh; }
 takeover() { ./tests/takeover/run.sh; }
 mirror() { ./tests/mirror/run.sh; }
 docs() { steady ./tests/docs/run.sh; }
