@@ -125,6 +125,8 @@ impl SledCatalog {
     /// Syncs the device, and notes that the first `changed_bytes` of changes are durable.
     fn sync(&self, changed_bytes: usize) -> Result<(), CatalogError> {
         self.call(|database| database.flush().map(|_| ()))?;
+        // Or each thread that has flushed keeps a buffer of 512 KiB.
+        collect_garbage(0);
         // sled's own flush ends in the page cache.
         self.syncs
             .run(|| self.file.sync_data())

@@ -13,6 +13,7 @@ use ottla_client::configs::{Resource, ResourceType};
 use ottla_client::log_sizes::LogSizes;
 use ottla_client::{ClientFailure, Cluster};
 use ottla_metadata::balance::Weights;
+use ottla_metadata::heirs::lopsided;
 use ottla_metadata::layout::Layout;
 use ottla_metadata::plan::{Cost, NewReplicas, Share, Sizes, balanced, cost};
 
@@ -106,6 +107,13 @@ fn report(layout: &Layout, sizes: &Sizes, new: &NewReplicas) -> String {
             writeln!(text, "{count} partitions change; {} are copied.", HumanBytes(copied_bytes))
         }
     };
+    let (candidates, old) = (layout.candidates(), layout.targets());
+    let after = old.iter().map(|(name, old)| (*name, &new.get(*name).unwrap_or(old)[..]));
+    if lopsided(&candidates, after)
+        < lopsided(&candidates, old.iter().map(|(name, old)| (*name, &old[..])))
+    {
+        text += "Some get another second replica, so that the partitions of a failed broker go to more brokers.\n";
+    }
     text
 }
 
@@ -128,5 +136,16 @@ mod tests {
         );
         let even = report(&layout, &sizes, &NewReplicas::new());
         assert!(even.ends_with("The partitions are spread evenly already.\n"), "{even}");
+
+        let names: Vec<_> = (0..20).map(|index| TopicPartition::new("a", index)).collect();
+        let layout = Layout::with(&[1, 2, 3], &[], &[("a", &[1, 2, 3], &[1, 2, 3])]);
+        let partition = layout.partitions[&names[0]].clone();
+        let layout = Layout {
+            partitions: names.iter().map(|it| (it.clone(), partition.clone())).collect(),
+            ..layout
+        };
+        let new =
+            names[..10].iter().map(|it| (it.clone(), [1, 3, 2].map(NodeId).to_vec())).collect();
+        assert!(report(&layout, &sizes, &new).ends_with("go to more brokers.\n"));
     }
 }

@@ -103,6 +103,9 @@ impl Event {
                     ([], []) => {
                         let first = replicas.first().copied().unwrap_or(NodeId::NONE);
                         write!(f, "broker {first} is to lead it when all is well")?;
+                        if let [_, heir, _, ..] = replicas[..] {
+                            write!(f, ", and broker {heir} after it")?;
+                        }
                     }
                     (from, []) => write!(f, "no replica any more on {}", Nodes(from))?,
                     ([], to) => write!(f, "a new replica on {}", Nodes(to))?,
