@@ -166,14 +166,15 @@ def among_brokers() -> None:
         with running(nodes[:3]):
             start(*nodes[3:])
             tool(first, "topics --create --topic clicks --partitions 3000 --replication-factor 3")
-            until("calm", lambda: Meter(nodes).rate(2) < 1, seconds=LONG_S)
+            time.sleep(10)
+            print(f"\n33 idle nodes use {Meter(nodes).rate(5):.0%} of a core")
             before, began = leaders(first, "clicks"), time.monotonic()
             victim.kill()
             until("new leaders", lambda: not {str(victim.id), "none"} & set(leaders(first, "clicks")))
             took = time.monotonic() - began
             moved = [(old, new) for old, new in zip(before, leaders(first, "clicks"), strict=True) if old != new]
             heirs = collections.Counter(new for old, new in moved if old == str(victim.id))
-            print(f"\n30 brokers: new leaders after {took:.2f} s. {len(heirs)} brokers share {heirs.total()} partitions, none more than")
+            print(f"30 brokers: new leaders after {took:.2f} s. {len(heirs)} brokers share {heirs.total()} partitions, none more than")
             print(f"{max(heirs.values())}; {len(moved) - heirs.total()} other leaders have moved")
 
 
