@@ -25,7 +25,7 @@ const SYNCS_AT_A_TIME: usize = 4;
 /// A batch is closed once it has so many changes of producers. It takes some 300 bytes of memory for each.
 const PRODUCERS_AT_A_TIME: usize = 10_000;
 
-/// So many fit between two syncs of the catalog. More logs take turns.
+/// So many fit between two syncs of the catalog.
 const HIGH_WATERMARKS_AT_A_TIME: usize = 800;
 
 /// A consistent snapshot of one log at the start of the checkpoint.
@@ -58,40 +58,32 @@ pub(crate) fn checkpoint_due(
             None => due.push(log),
         }
     }
-    let [chosen, waiting] = shared.sync_budget.lock().choose(unsynced, now);
+    let [chosen, mut waiting] = shared.sync_budget.lock().choose(unsynced, now);
     for log in &waiting {
         log.active().note_waiting();
         log.note_change();
     }
     due.extend(chosen);
     checkpoint(shared, &due)?;
-    store_high_watermarks(shared, waiting, now)
+    waiting.retain(|log| {
+        log.ends.stored_high_watermark.load(Ordering::Acquire) != log.high_watermark().0
+    });
+    waiting
+        .chunks(HIGH_WATERMARKS_AT_A_TIME)
+        .try_for_each(|logs| store_high_watermarks(shared, logs))
 }
 
 /// Stores the high watermarks of logs that are not synced yet. After a kill they tell which records were committed:
 /// consumers get those at once, and a truncation sets them aside.
-fn store_high_watermarks(
-    shared: &DirectoryShared,
-    mut logs: Vec<Arc<Log>>,
-    now: Monotonic,
-) -> Result<(), StorageError> {
-    logs.retain(|log| {
-        log.ends.stored_high_watermark.load(Ordering::Acquire) != log.high_watermark().0
-    });
-    logs.sort_by_cached_key(|log| *log.flushes.high_watermark_stored_at.lock());
-    logs.truncate(HIGH_WATERMARKS_AT_A_TIME);
+fn store_high_watermarks(shared: &DirectoryShared, logs: &[Arc<Log>]) -> Result<(), StorageError> {
     let note = |log: Arc<Log>| {
-        *log.flushes.high_watermark_stored_at.lock() = now;
         let writer = log.writer.lock();
         let noted =
             (log.cuts.load(Ordering::Acquire), writer.producers.forgotten(), log.high_watermark());
         drop(writer);
         (log, noted)
     };
-    let mut noted: Vec<_> = logs.into_iter().map(note).collect();
-    if noted.is_empty() {
-        return Ok(());
-    }
+    let mut noted: Vec<_> = logs.iter().cloned().map(note).collect();
     let is_current = |log: &Log, cuts| {
         log.cuts.load(Ordering::Acquire) == cuts && !log.is_closed.load(Ordering::Acquire)
     };

@@ -47,6 +47,4 @@ pub(crate) struct Flushes {
     pub(crate) is_timed: AtomicBool,
     /// The time of the first checkpoint that has left this log's records for later.
     pub(super) waits_since: Mutex<Option<Monotonic>>,
-    /// The last time that its high watermark was stored meanwhile.
-    pub(super) high_watermark_stored_at: Mutex<Monotonic>,
 }
