@@ -125,7 +125,8 @@ impl Target {
                     true => due.next_pause_end = earlier(due.next_pause_end, Some(not_before)),
                     false => due.moving_start.push(Arc::clone(partition)),
                 }
-            } else if !is_quiet {
+            } else if !is_quiet || partition.has_fetch_failed() {
+                // The leader may have deleted the topic. Its id would end the session of all quiet partitions.
                 due.busy.push(Arc::clone(partition));
             } else {
                 due.quiet.push(Arc::clone(partition));
@@ -373,14 +374,18 @@ impl Fetching {
         self.failures = 0;
         self.peers.context.suspects.clear(self.target.leader);
         if response.error_code != ErrorCode::None.code() {
-            let error = ErrorCode::from_code(response.error_code);
+            let error =
+                ErrorCode::from_code(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
             let leader = self.target.leader;
             match error {
-                // A leader that was restarted knows no session, so another one is begun.
-                Some(ErrorCode::FetchSessionIdNotFound | ErrorCode::InvalidFetchSessionEpoch) => {
-                    tracing::debug!(%leader, ?error, "the leader has ended the session");
+                // A leader that was restarted knows no session, so another one is begun. The same holds if a request
+                // names a topic that the leader has deleted, or does not know yet.
+                ErrorCode::FetchSessionIdNotFound
+                | ErrorCode::InvalidFetchSessionEpoch
+                | ErrorCode::FetchSessionTopicIdError => {
+                    tracing::debug!(%leader, %error, "the leader has ended the session");
                 }
-                _ => tracing::warn!(%leader, ?error, "the leader refused the fetch"),
+                _ => tracing::warn!(%leader, %error, "the leader refused the fetch"),
             }
         }
         // No pause for partitions that an incremental response does not mention: they are

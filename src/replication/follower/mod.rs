@@ -172,6 +172,11 @@ impl FollowerState {
         self.has_caught_up
     }
 
+    /// True from a failure until the leader accepts a fetch again.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.failures > 0
+    }
+
     /// True while the log has records that the leader lacks, and their truncation is still to succeed.
     pub(crate) fn has_diverged(&self) -> bool {
         self.has_diverged

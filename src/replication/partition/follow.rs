@@ -121,6 +121,11 @@ impl Partition {
         !self.lacks_room() && self.with_follower(|state, _| state.may_fetch(now)) == Some(true)
     }
 
+    /// True if the last fetch has failed.
+    pub(crate) fn has_fetch_failed(&self) -> bool {
+        self.with_follower(|state, _| state.has_failed()) == Some(true)
+    }
+
     /// True if a fetch is under way.
     pub(crate) fn is_fetching(&self) -> bool {
         self.with_follower(|state, _| state.is_in_flight()) == Some(true)

@@ -248,3 +248,18 @@ async fn retention_on_leader_advances_log_start_of_followers() {
     let followed = || log_starts(&cluster, &[2, 3]) == [start; 2];
     eventually("the followers' log starts to follow", followed).await;
 }
+
+#[tokio::test]
+async fn follower_keeps_a_topic_that_its_leader_has_deleted_out_of_its_fetch_session() {
+    let mut cluster = Cluster::start(2, settings(1)).await;
+    let topic_id = cluster.create("orders", &[1, 2]);
+    cluster.until_leading(1).await;
+    let fetches = &cluster.node(1).fetches;
+    eventually("a session", || fetches.lock().iter().any(|it| it.session_epoch == 0)).await;
+    cluster.withhold_from(2);
+    cluster.remove(topic_id);
+    eventually("a refusal", || cluster.orders_on(2).has_fetch_failed()).await;
+    fetches.lock().clear();
+    eventually("more attempts", || fetches.lock().len() >= 3).await;
+    assert!(fetches.lock().iter().all(|it| it.session_epoch == -1));
+}

@@ -8,7 +8,6 @@
 
 pub(crate) mod session;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -267,20 +266,17 @@ impl Fetch {
     }
 
     fn forgotten(&self, request: &FetchRequest, version: i16) -> Vec<TopicPartition> {
-        let (mut topic_partitions, mut deleted) = (Vec::new(), BTreeSet::new());
+        let mut topic_partitions = Vec::new();
         for topic in &request.forgotten_topics_data {
-            let (topic_id, indexes) = (TopicId(topic.topic_id), topic.partitions.iter().copied());
-            match self.name(&topic.topic, topic_id, version) {
-                Some(name) => topic_partitions
-                    .extend(indexes.map(|index| TopicPartition::new(name.clone(), index))),
-                None => deleted.extend(
-                    indexes
-                        .map(|index| TopicIdPartition { topic_id, partition: PartitionId(index) }),
-                ),
-            }
-        }
-        if !deleted.is_empty() {
-            topic_partitions.extend(self.sessions.lock().names_of(request.session_id, &deleted));
+            let topic_id = TopicId(topic.topic_id);
+            let name = self.name(&topic.topic, topic_id, version);
+            topic_partitions.extend(topic.partitions.iter().filter_map(|&index| match &name {
+                Some(name) => Some(TopicPartition::new(name.clone(), index)),
+                None => {
+                    let id = TopicIdPartition { topic_id, partition: PartitionId(index) };
+                    self.sessions.lock().name_of(request.session_id, id)
+                }
+            }));
         }
         topic_partitions
     }

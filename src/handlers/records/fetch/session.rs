@@ -11,7 +11,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_replication::{Comparison, IdleWatch};
-use ottla_types::{ErrorCode, LeaderEpoch, Monotonic, Offset, TopicIdPartition, TopicPartition};
+use ottla_types::{
+    ErrorCode, LeaderEpoch, Monotonic, Offset, TopicId, TopicIdPartition, TopicName, TopicPartition,
+};
 
 /// The session id that means "no session".
 pub(crate) const NO_SESSION: i32 = 0;
@@ -72,6 +74,8 @@ struct Session {
     order: BTreeMap<u64, TopicPartition>,
     last_turn: u64,
     entries: BTreeMap<TopicPartition, SessionPartition>,
+    /// The name of each topic id among the entries, and the number of its entries.
+    topics: BTreeMap<TopicId, (TopicName, usize)>,
     watch: Arc<IdleWatch>,
     /// The partitions by their numbers.
     numbers: BTreeMap<usize, TopicPartition>,
@@ -200,13 +204,12 @@ impl Sessions {
         Ok(Entered { context, wanted, idle: session.idle_watch() })
     }
 
-    /// The names under which a session has these partitions. The metadata no longer knows those of a deleted topic.
-    pub fn names_of(&self, session: i32, ids: &BTreeSet<TopicIdPartition>) -> Vec<TopicPartition> {
-        let entries = self.sessions.get(&session).into_iter().flat_map(|it| &it.entries);
-        entries
-            .filter(|(_, it)| ids.contains(&it.wanted.id))
-            .map(|(name, _)| name.clone())
-            .collect()
+    /// The name under which a session has this partition. The metadata no longer knows that of a deleted topic.
+    pub fn name_of(&self, session: i32, id: TopicIdPartition) -> Option<TopicPartition> {
+        let session = self.sessions.get(&session)?;
+        let (topic, _) = session.topics.get(&id.topic_id)?;
+        let name = TopicPartition { topic: topic.clone(), partition: id.partition };
+        (session.entries.get(&name)?.wanted.id == id).then_some(name)
     }
 
     /// Ends the sessions that their clients have abandoned.
@@ -266,6 +269,7 @@ impl Sessions {
             order: BTreeMap::new(),
             last_turn: 0,
             entries: BTreeMap::new(),
+            topics: BTreeMap::new(),
             watch: Arc::new(IdleWatch::new(session_request.is_replica)),
             numbers: BTreeMap::new(),
             last_number: 0,
@@ -331,6 +335,7 @@ impl Session {
 
     fn forget(&mut self, topic_partition: &TopicPartition) {
         let Some(entry) = self.entries.remove(topic_partition) else { return };
+        release_topic(&mut self.topics, entry.wanted.id.topic_id);
         self.order.remove(&entry.turn);
         self.numbers.remove(&entry.number);
         self.watch.forget(entry.number);
@@ -394,8 +399,11 @@ impl Session {
         if let Some(number) = self.entries.get(&topic_partition).map(|entry| entry.number) {
             self.wake(number);
         }
+        let topic = self.topics.entry(wanted.id.topic_id);
+        topic.or_insert_with(|| (topic_partition.topic.clone(), 0)).1 += 1;
         match self.entries.get_mut(&topic_partition) {
             Some(entry) => {
+                release_topic(&mut self.topics, entry.wanted.id.topic_id);
                 // Another topic, or a reader that has reached another leader epoch: it may have
                 // dropped what it was sent before.
                 if entry.wanted.id != wanted.id
@@ -425,6 +433,13 @@ impl Session {
     }
 }
 
+fn release_topic(topics: &mut BTreeMap<TopicId, (TopicName, usize)>, id: TopicId) {
+    match topics.get_mut(&id) {
+        Some((_, count)) if *count > 1 => *count -= 1,
+        Some(_) | None => _ = topics.remove(&id),
+    }
+}
+
 /// Counts 1, 2, ..., i32::MAX, 1, ...
 fn next_epoch(epoch: i32) -> i32 {
     if epoch == i32::MAX { 1 } else { epoch + 1 }
@@ -435,7 +450,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
-    use ottla_types::{PartitionId, TopicId};
+    use ottla_types::PartitionId;
 
     fn wanted(partition: i32, offset: i64) -> WantedPartition {
         WantedPartition {
@@ -498,6 +513,22 @@ mod tests {
         let mut forget = session_request(7, 2, vec![]);
         forget.forgotten = vec![TopicPartition::new("t", 0)];
         assert_eq!(sessions.enter(forget, now).unwrap().wanted, vec![wanted(1, 5)]);
+    }
+
+    #[test]
+    fn fetch_session_knows_the_name_of_a_topic_id_only_while_it_has_its_partitions() {
+        let (mut sessions, now) = (Sessions::new(10, 1), Monotonic::default());
+        let of = |topic, index| {
+            let mut it = wanted(index, 0);
+            it.id.topic_id = TopicId(uuid::Uuid::from_u128(topic));
+            it
+        };
+        sessions.enter(session_request(0, INITIAL_EPOCH, vec![of(7, 0), of(7, 1)]), now).unwrap();
+        sessions.enter(session_request(1, 1, vec![of(8, 0), of(7, 1)]), now).unwrap();
+        assert_eq!(sessions.name_of(1, of(7, 0).id), None, "a re-created topic has that name now");
+        let forgotten = Vec::from_iter(sessions.name_of(1, of(7, 1).id));
+        sessions.enter(SessionRequest { forgotten, ..session_request(1, 2, vec![]) }, now).unwrap();
+        assert_eq!(Vec::from_iter(sessions.sessions[&1].topics.keys()), [&of(8, 0).id.topic_id]);
     }
 
     #[test]
