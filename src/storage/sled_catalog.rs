@@ -279,7 +279,41 @@ fn open_error(error: sled::Error) -> CatalogError {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
     use super::*;
+
+    /// Runs in a process of its own, as other tests would count too.
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn memory_follows_the_keys_that_are_left_after_large_deletions() {
+        const NAME: &str = "memory_follows_the_keys_that_are_left_after_large_deletions";
+        if std::env::var_os(NAME).is_none() {
+            let mut alone = std::process::Command::new(std::env::current_exe().unwrap());
+            let output = alone.arg(NAME).env(NAME, "").output().unwrap();
+            let text = String::from_utf8_lossy(&output.stdout);
+            return assert!(text.contains("ok. 1 passed"), "{text}");
+        }
+        let kilobytes = || -> u64 {
+            let status = fs::read_to_string("/proc/self/status").unwrap();
+            let mut behind = status.split_whitespace().skip_while(|word| *word != "RssAnon:");
+            behind.nth(1).unwrap().parse().unwrap()
+        };
+        let directory = tempfile::tempdir().unwrap();
+        let catalog = SledCatalog::open(directory.path()).unwrap();
+        let before = kilobytes();
+        for round in 0..40_u64 {
+            let [mut written, mut deleted] = [CatalogBatch::new(), CatalogBatch::new()];
+            for key in (0..1_000).map(|index: u64| (round * 1_000 + index).to_be_bytes()) {
+                written.put(key, [7; 40]);
+                deleted.delete(key);
+            }
+            catalog.apply(written).unwrap();
+            catalog.apply(deleted).unwrap();
+        }
+        let grown = kilobytes().saturating_sub(before);
+        // About 6 MB; more than 70 if the garbage stays.
+        assert!(grown < 25_000, "{grown} kB for a catalog that is empty");
+    }
 
     #[test]
     fn disk_errors_are_unavailable_rather_than_catalog_corruption() {

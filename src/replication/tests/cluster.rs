@@ -30,7 +30,7 @@ use ottla_metadata::{
 use ottla_net::server::{Class, Server, ServerLimits};
 use ottla_net::{HostPort, Network, TcpNetwork};
 use ottla_record::{BatchBuilder, Record, batches};
-use ottla_storage::{Catalog, MemoryCatalog, MemoryDisk};
+use ottla_storage::{BoundedDisk, Catalog, MemoryCatalog, MemoryDisk};
 use ottla_topic_config::TopicConfig;
 use ottla_types::clock::SystemClock;
 use ottla_types::random::SeededRandom;
@@ -280,6 +280,8 @@ pub(super) struct Cluster {
     next_topic: u128,
     /// True if nodes start without metadata from now on.
     pub(super) gives_metadata_up: bool,
+    /// The open segments of each directory of the nodes that start from now on.
+    pub(super) most_open_files: Option<usize>,
 }
 
 pub(super) fn orders() -> TopicPartition {
@@ -324,6 +326,7 @@ impl Cluster {
         };
         let mut cluster = Self {
             gives_metadata_up: false,
+            most_open_files: None,
             controller: Arc::new(Controller {
                 image: Mutex::default(),
                 nodes: Mutex::default(),
@@ -361,7 +364,10 @@ impl Cluster {
         let open = |path: &str, disk: &Arc<MemoryDisk>, catalog: &Arc<MemoryCatalog>, seed| {
             let catalog = Arc::clone(catalog);
             let environment = LogEnvironment {
-                disk: Arc::clone(disk) as _,
+                disk: match self.most_open_files {
+                    Some(most) => Arc::new(BoundedDisk::new(Arc::clone(disk) as _, most)),
+                    None => Arc::clone(disk) as _,
+                },
                 catalog_opener: Arc::new(move |_| Ok(Arc::clone(&catalog) as Arc<dyn Catalog>)),
                 clock: Arc::clone(&clock),
                 offload: Arc::clone(&machine.offload) as _,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::cluster::{Cluster, batch, eventually, orders};
+use super::cluster::{Cluster, batch, eventually, orders, settings};
 use super::held_offload::Held;
 use super::reading::{consumer, wanted};
 use crate::{FetchPartition, FetchSpec, Isolation, ListOffset, ListOffsetCaller};
@@ -135,4 +135,27 @@ async fn only_small_batches_are_decompressed_on_the_async_workers() {
     );
     let first = small.unwrap().base_offset;
     assert!(first < alone.unwrap().base_offset && first < together.unwrap().base_offset);
+}
+
+#[tokio::test]
+async fn produce_at_the_file_limit_opens_no_segment_on_the_async_workers() {
+    let mut cluster = Cluster::start(1, settings(1)).await;
+    cluster.kill(1).await;
+    cluster.most_open_files = Some(1);
+    cluster.run(1).await;
+    let topics = ["orders", "payments", "refunds", "returns"];
+    topics.iter().for_each(|topic| _ = cluster.create(topic, &[1]));
+    let partition = |topic| cluster.node(1).replicas.partition(&TopicPartition::new(topic, 0));
+    for topic in topics {
+        eventually("a leader", || partition(topic).is_ok_and(|it| it.leading_epoch().is_ok()))
+            .await;
+        partition(topic).unwrap().produce(batch(2), 1).unwrap();
+    }
+    let mut all = topics.iter().map(|topic| partition(topic).unwrap());
+    let closed = all.find(|it| !it.log().is_open_for_append()).expect("a closed segment");
+    cluster.machine(1).offload.hold(Held::All);
+    let mut producing = std::pin::pin!(closed.produce_alone(batch(2), 1, AppendOrigin::Client));
+    assert!(futures::poll!(&mut producing).is_pending() && !closed.log().is_open_for_append());
+    cluster.machine(1).offload.release();
+    assert_eq!(producing.await.unwrap().base_offset, Offset(2));
 }
