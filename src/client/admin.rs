@@ -197,6 +197,13 @@ impl Cluster {
         Ok(metadata.topics.iter().map(|(name, topic)| (name.clone(), topic.id)).collect())
     }
 
+    /// Returns the id of a topic that is there and that the client may see. Unlike the list, it costs the same in a large cluster.
+    pub async fn find_topic(&self, topic: &TopicName) -> Result<Option<TopicId>, ClientFailure> {
+        let only = Some(std::slice::from_ref(topic));
+        let metadata = self.retry("the list of topics", || self.refresh(only, false)).await?;
+        Ok(metadata.topics.get(topic).filter(|it| it.error.is_none()).map(|it| it.id))
+    }
+
     /// Describes topics, sorted by name. Fetches `page_size` partitions at a time.
     pub async fn describe_topics(
         &self,

@@ -13,7 +13,7 @@ use crate::options::ClusterOptions;
 use ottla_net::client::{BrokerClient, ClientError, ClientOptions, Connection, introduction};
 use ottla_net::secure::SecureNetwork;
 use ottla_net::transport::{HostPort, Network, TcpNetwork};
-use ottla_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
+use ottla_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 use ottla_protocol::own::{AUDIT, GROUP_HISTORY};
 use ottla_protocol::{ApiKey, Request};
 use ottla_types::clock::SystemClock;
@@ -23,6 +23,8 @@ use ottla_types::{Clock, ErrorCode, Monotonic, NodeId, PartitionId, TopicName};
 const MAX_RESPONSE_BYTES: usize = 256 * 1024 * 1024;
 /// The longest time that a broker may take to learn of a topic just created by another one.
 const NEW_TOPIC_PATIENCE: Duration = Duration::from_secs(2);
+/// A topic that nobody has asked about for so long is forgotten. A node's own clients live as long as the node, and topics come and go.
+const METADATA_MAX_IDLE: Duration = Duration::from_secs(600);
 
 /// A cluster as seen by this client.
 #[derive(Debug)]
@@ -39,7 +41,20 @@ struct State {
     bootstrap: Option<Arc<BrokerClient>>,
     brokers: BTreeMap<NodeId, Arc<BrokerClient>>,
     metadata: Arc<Metadata>,
-    refreshed: Option<Monotonic>,
+    /// The time of the last answer about each topic.
+    refreshed: BTreeMap<TopicName, Monotonic>,
+}
+
+impl State {
+    /// Merges a response, and forgets the topics that were not refreshed for `idle`.
+    fn merge(&mut self, response: &MetadataResponse, now: Monotonic, idle: Duration) {
+        self.refreshed.retain(|_, at| now.since(*at) < idle);
+        let names = response.topics.iter().filter_map(|topic| topic.name.as_deref());
+        let metadata = Arc::make_mut(&mut self.metadata);
+        metadata.topics.retain(|name, _| self.refreshed.contains_key(name));
+        metadata.merge(response);
+        self.refreshed.extend(names.map(|name| (TopicName::new(name), now)));
+    }
 }
 
 impl Cluster {
@@ -256,18 +271,16 @@ impl Cluster {
         };
         let response = self.read_from_any(read).await?;
         let mut state = self.state.lock();
-        let mut metadata = Metadata::clone(&state.metadata);
-        if topics.is_none() {
-            metadata.topics.clear();
-        }
-        metadata.merge(&response);
-        let State { brokers, bootstrap, .. } = &mut *state;
+        let idle = match topics {
+            Some(_) => METADATA_MAX_IDLE.max(self.options.metadata_max_age.saturating_mul(2)),
+            None => Duration::ZERO,
+        };
+        state.merge(&response, self.clock.monotonic(), idle);
+        let State { brokers, bootstrap, metadata, .. } = &mut *state;
         brokers.retain(|node, open| metadata.brokers.contains_key(node) && !open.is_closed());
         if bootstrap.as_ref().is_some_and(|open| open.is_closed()) {
             *bootstrap = None;
         }
-        state.metadata = Arc::new(metadata);
-        state.refreshed = Some(self.clock.monotonic());
         Ok(state.metadata.clone())
     }
 
@@ -278,7 +291,7 @@ impl Cluster {
         topic: &TopicName,
         may_create: bool,
     ) -> Result<TopicMetadata, ClientFailure> {
-        if !self.is_stale() {
+        if !self.is_stale(topic) {
             let known = self.metadata().topics.get(topic).cloned();
             if let Some(known) = known.filter(|known| known.error.is_none()) {
                 return Ok(known);
@@ -324,12 +337,9 @@ impl Cluster {
         self.metadata().topics.get(topic)?.partitions.get(&partition).cloned()
     }
 
-    fn is_stale(&self) -> bool {
-        let now = self.clock.monotonic();
-        self.state
-            .lock()
-            .refreshed
-            .is_none_or(|refreshed| now.since(refreshed) >= self.options.metadata_max_age)
+    fn is_stale(&self, topic: &TopicName) -> bool {
+        let refreshed = self.state.lock().refreshed.get(topic).copied();
+        refreshed.is_none_or(|at| self.clock.monotonic().since(at) >= self.options.metadata_max_age)
     }
 
     /// Asks a broker of Ottla whether what it knows of the cluster may be out of date: it has heard no
@@ -358,5 +368,23 @@ fn metadata_request(topics: Option<&[TopicName]>, may_create: bool) -> MetadataR
         topics: topics.map(|topics| topics.iter().map(named).collect()),
         allow_auto_topic_creation: may_create,
         ..Default::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ottla_protocol::messages::metadata::MetadataResponseTopic;
+
+    #[test]
+    fn metadata_of_a_topic_is_forgotten_when_nobody_asks_for_it() {
+        let mut state = State::default();
+        for (minute, name) in [(0, "deleted"), (1, "orders"), (9, "orders"), (12, "payments")] {
+            let topic = MetadataResponseTopic { name: Some(name.into()), ..Default::default() };
+            let response = MetadataResponse { topics: vec![topic], ..Default::default() };
+            state.merge(&response, Monotonic(Duration::from_secs(60 * minute)), METADATA_MAX_IDLE);
+        }
+        let known: Vec<_> = state.metadata.topics.keys().map(TopicName::as_str).collect();
+        assert_eq!((known, state.refreshed.len()), (vec!["orders", "payments"], 2));
     }
 }

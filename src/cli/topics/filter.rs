@@ -22,6 +22,11 @@ impl TopicFilter {
     }
 }
 
+/// True if the filter `text` can only match the topic of that name. A dot matches any character.
+pub(super) fn is_plain_name(text: &str) -> bool {
+    !text.is_empty() && text.chars().all(|it| it.is_ascii_alphanumeric() || "_-".contains(it))
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
@@ -46,5 +51,6 @@ mod tests {
             );
         }
         assert!(TopicFilter::new("*").is_err());
+        assert_eq!(["eu_orders-2", "eu.orders", "a,b"].map(is_plain_name), [true, false, false]);
     }
 }

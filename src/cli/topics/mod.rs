@@ -22,6 +22,7 @@ use args::Action;
 pub use args::TopicsArgs;
 use describe::{Selection, Surroundings};
 pub use filter::TopicFilter;
+use filter::is_plain_name;
 use ottla_client::admin::NewTopic;
 use ottla_client::{Cluster, ClusterOptions};
 use ottla_metadata::topic_name::{AUDIT, is_internal};
@@ -175,12 +176,19 @@ async fn delete(cluster: &Cluster, args: &TopicsArgs) -> anyhow::Result<()> {
 /// The topics that the flags select, sorted.
 async fn matching(cluster: &Cluster, args: &TopicsArgs) -> anyhow::Result<Vec<TopicName>> {
     let filter = args.topic.as_deref().map(TopicFilter::new).transpose()?;
-    let topics = cluster.list_topics().await?.into_iter().filter(|(name, id)| {
-        match (args.topic_id, &filter) {
-            (Some(wanted), _) => *id == wanted,
-            (None, Some(filter)) => filter.matches(name),
-            (None, None) => true,
-        }
+    let named = args.topic.as_deref().filter(|text| args.topic_id.is_none() && is_plain_name(text));
+    let found = match named.map(TopicName::new) {
+        Some(name) => cluster.find_topic(&name).await?.map(|id| (name, id)),
+        None => None,
+    };
+    let topics = match found {
+        Some(found) => [found].into(),
+        None => cluster.list_topics().await?,
+    };
+    let topics = topics.into_iter().filter(|(name, id)| match (args.topic_id, &filter) {
+        (Some(wanted), _) => *id == wanted,
+        (None, Some(filter)) => filter.matches(name),
+        (None, None) => true,
     });
     Ok(topics
         .map(|(name, _)| name)
