@@ -416,6 +416,20 @@ mod tests {
     }
 
     #[test]
+    fn no_broker_inherits_all_five_partitions_of_another_after_balancing() {
+        let all = brokers(6, 3);
+        let mut before = placed(&all, &[(30, 3)]);
+        for (index, partition) in (0..).zip(before.values_mut()) {
+            partition.replicas = (0..3).map(|n| NodeId(1 + (index + n) % 6)).collect();
+        }
+        let after = applied(before.clone(), &balance(&all, before));
+        for dead in &all {
+            let inherits = |it: &Weighed, node| it.replicas[..2] == [dead.node_id, node];
+            assert_eq!(range(&all, &after, inherits).1, 3);
+        }
+    }
+
+    #[test]
     fn balancing_spreads_the_failover_of_a_topic_that_0_3_0_has_placed() {
         for (count, racks, most, copies) in [(3, 0, 15, 0), (12, 0, 6, 240), (12, 3, 8, 200)] {
             let all = brokers(count, racks);

@@ -38,8 +38,8 @@ fn limit(candidates: &[Candidate], leader: NodeId, led: usize) -> usize {
     let own = rack(candidates, leader);
     let others = || candidates.iter().filter(|it| it.node_id != leader);
     let elsewhere = others().filter(|it| own.is_none() || it.rack.as_deref() != own).count();
-    let share = led.div_ceil(if elsewhere > 0 { elsewhere } else { others().count().max(1) });
-    share + share / 2 + 2
+    let heirs = if elsewhere > 0 { elsewhere } else { others().count().max(1) };
+    led * 3 / (2 * heirs) + 2
 }
 
 /// Counts the brokers, topic by topic, of whose partitions one other would get most, and far more than its share.
