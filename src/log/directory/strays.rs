@@ -119,7 +119,7 @@ impl LogDirectory {
         let is_ours = log.owner().zip(now).is_some_and(|(owner, now)| owner.is_known_to(now));
         if is_ours {
             let renamed = self.rename(topic_partition, log.path(), DirectoryName::GONE)?;
-            tracing::warn!(log = %topic_partition, path = %renamed.display(), "set aside a log whose topic was deleted, or whose replica was moved: it is removed after 24 hours");
+            tracing::info!(log = %topic_partition, path = %renamed.display(), "set aside a log whose topic was deleted, or whose replica was moved: it is removed after 24 hours");
         } else {
             self.keep_aside(topic_partition, log.path())?;
         }

@@ -97,7 +97,9 @@ impl Log {
             self.names.note_change();
         }
         // Not before now: readers of the old records needed them.
-        if let Err(error) = self.delete_aborted_below(offset) {
+        if let Err(error) = self.delete_aborted_below(offset)
+            && !self.is_closing()
+        {
             tracing::warn!(log = %self.topic_partition, %error, "old aborted transactions stay in the catalog");
         }
         Ok(())
