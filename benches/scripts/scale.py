@@ -3,7 +3,8 @@
     ./scripts/bench.sh scale [partitions] [members] [brokers] [--partitions 10000] [KEY=VALUE...]
 
 - partitions: a controller and two brokers get topics of 100 partitions with two replicas, and a second cluster ten times as many.
-  Each step counts the CPU time of all nodes until they are calm again, less what they use when idle. Needs 4 GB of memory.
+  Each step counts the CPU time of all nodes until they are calm again, less what they use when idle. The small
+  size counts with the median of three runs. Needs 4 GB of memory.
 - members: half of a group of the consumer protocol leaves, and another member's heartbeat follows each.
 - brokers: three controllers and 30 brokers, with default timeouts and 3,000 partitions. One broker is killed.
 
@@ -15,6 +16,7 @@ import collections
 import functools
 import re
 import resource
+import statistics
 import time
 import urllib.request
 from collections.abc import Callable, Sequence
@@ -79,7 +81,8 @@ class Meter:
         took = time.monotonic() - began
         until("calm", lambda: self.rate(1) < 0.25, seconds=LONG_S)
         used, passed = self.seconds() - before, time.monotonic() - began
-        return used - self.rate(5) * passed, took
+        # The median leaves out the rounds of housekeeping, which would count for the whole step.
+        return used - statistics.median(self.rate(1) for _ in range(5)) * passed, took
 
 
 def with_partitions(count: int) -> dict[str, tuple[float, float]]:
@@ -151,7 +154,9 @@ def with_members(count: int) -> dict[str, tuple[float, float]]:
 
 
 def compare(unit: str, measure: Callable[[int], dict[str, tuple[float, float]]], count: int) -> None:
-    small, large = measure(count), measure(10 * count)
+    # The small steps take less than a second, so one run says little.
+    before, large, *after = (measure(size) for size in (count, 10 * count, count, count))
+    small = {step: sorted(run[step] for run in (before, *after))[1] for step in large}
     print(f"\n| CPU seconds (and seconds) | {count:,} {unit} | {10 * count:,} | ratio |\n|---|---|---|---|")
     for step, (used, took) in small.items():
         print(f"| {step} | {used:.2f} ({took:.1f}) | {large[step][0]:.2f} ({large[step][1]:.1f}) | {large[step][0] / used:.1f} |", flush=True)
