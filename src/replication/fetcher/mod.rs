@@ -4,7 +4,7 @@
 //! - `target`: one leader node: the partitions to fetch from it, and the task that does so
 //! - `member`: one of these partitions
 //! - `lane`: one fetch under way on a connection of its own; `link`: that connection, and its silence
-//! - `quiet`: the lane of the partitions without new records
+//! - `session_lane`: the lane of most partitions, whose work follows what has changed
 //! - `disk_work`: what waits for the disk, beside the fetches of other partitions
 //! - `session`: the follower's side of a fetch session, so that a fetch names only changes
 //! - `request`: makes requests, and matches responses with them
@@ -17,9 +17,9 @@ mod disk_work;
 mod lane;
 mod link;
 mod member;
-mod quiet;
 mod request;
 mod session;
+mod session_lane;
 mod target;
 
 use std::collections::BTreeMap;

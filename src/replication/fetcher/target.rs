@@ -11,16 +11,16 @@ use tokio::sync::Notify;
 use super::Peers;
 use super::disk_work::{DiskWork, Ended};
 use super::lane::{CompletedFetch, FetchError, Lane};
-use super::member::Member;
-use super::quiet::QuietLane;
+use super::member::{Member, QUIET_AFTER};
 use super::request::{Matched, PartitionFetch, match_response};
+use super::session_lane::SessionLane;
 use crate::follower::Cut;
 use crate::partition::{Followed, Partition};
 use ottla_types::{Clock, ErrorCode, ExponentialBackoff, Monotonic, NodeId, TopicPartition};
 
-/// Partitions with new records use whichever of these lanes is free. Those without share the long poll of a
-/// [`QuietLane`], so that their number does not slow down a busy one.
-const BUSY_LANES: [usize; 2] = [0, 1];
+/// Partitions that are new, or come back from disk work, cannot wait for the long poll of the [`SessionLane`]. They use
+/// whichever of these lanes is free, without a session, until they have settled.
+const PLAIN_LANES: [usize; 2] = [0, 1];
 /// Replicas that catch up have a lane of their own while others are in sync. Clients wait for these.
 const CATCH_UP_LANE: usize = 2;
 /// The leader answers at once while a follower's log starts before its own. So partitions whose start is moving do not
@@ -33,12 +33,10 @@ const MOVING_START_PAUSE: (Duration, Duration) =
 /// The lane that brought an answer.
 #[derive(Clone, Copy)]
 enum From {
-    Quiet,
+    Session,
     Lane(usize),
 }
 
-/// A partition without new records for this long is quiet.
-const QUIET_AFTER: Duration = Duration::from_secs(1);
 /// A fetch that has waited for this long has found nothing. It may be given up for partitions that
 /// have just come to this leader and find no lane free.
 const PARKED_AFTER: Duration = Duration::from_millis(10);
@@ -53,7 +51,7 @@ const MUCH_BYTES: usize = 64 * 1024;
 pub(super) struct Target {
     leader: NodeId,
     clock: Arc<dyn Clock>,
-    /// All but those that wait in the quiet lane. Each turn looks at these.
+    /// All but those that wait in the session lane. Each turn looks at these.
     members: Mutex<BTreeMap<TopicPartition, Member>>,
     changed: Notify,
     try_again: AtomicBool,
@@ -72,9 +70,7 @@ impl Target {
 
     pub(super) fn add(&self, partition: Arc<Partition>) {
         let name = partition.topic_partition().clone();
-        let catches_up = !partition.is_in_sync();
-        let member = Member { partition, active_at: self.clock.monotonic(), catches_up };
-        self.members.lock().insert(name, member);
+        self.members.lock().insert(name, Member::new(partition, self.clock.monotonic()));
         self.changed.notify_one();
     }
 
@@ -83,7 +79,7 @@ impl Target {
         self.changed.notify_one();
     }
 
-    /// Takes partitions back that have left the quiet lane.
+    /// Takes partitions back that have left the session lane.
     fn take_back(&self, members: Vec<Member>) {
         let mut all = self.members.lock();
         for member in members {
@@ -92,9 +88,9 @@ impl Target {
         }
     }
 
-    /// Finds the partitions that could fetch now, busy and quiet ones, those that must be synced
-    /// first, and the end of the next pause. Drops partitions that follow another leader, or wait in the quiet lane.
-    fn due(&self, quiet: &mut QuietLane, disk_work: &DiskWork) -> Due {
+    /// Finds the partitions that could fetch now, by their lanes, those that must be synced
+    /// first, and the end of the next pause. Drops partitions that follow another leader, or wait in the session lane.
+    fn due(&self, session: &mut SessionLane, disk_work: &DiskWork) -> Due {
         let mut due = Due::default();
         let now = self.clock.monotonic();
         self.members.lock().retain(|name, member| {
@@ -102,42 +98,40 @@ impl Target {
             if partition.followed_leader() != Some(self.leader) {
                 return false;
             }
-            if quiet.keeps(partition) {
+            if session.keeps(partition) {
                 return false;
             }
             due.is_any_in_sync |= partition.is_in_sync();
-            let is_quiet = now.since(member.active_at) >= QUIET_AFTER;
             if disk_work.holds(name) {
-                return true;
-            }
-            if !partition.may_fetch() {
-                due.are_others_quiet |= is_quiet && partition.is_fetching();
+                member.unsettled_at = now;
+            } else if !partition.may_fetch() {
+                if member.is_settled(now) && partition.is_fetching() {
+                    due.joining_wait = earlier(due.joining_wait, Some(member.joining_wait(now)));
+                }
                 let wait = partition.pause_left();
                 due.next_pause_end = earlier(due.next_pause_end, wait.map(|wait| now.plus(wait)));
             } else if let Some(throttle_time) = partition.catch_up_throttle_time() {
                 due.next_pause_end = earlier(due.next_pause_end, Some(now.plus(throttle_time)));
             } else if !partition.is_synced_to_report() {
+                member.unsettled_at = now;
                 due.unsynced.push(Arc::clone(partition));
             } else if member.catches_up && !partition.is_in_sync() {
                 due.behind.push(Arc::clone(partition));
             } else if let Some(not_before) = disk_work.moves_start_of(name) {
+                member.unsettled_at = now;
                 match now < not_before {
                     true => due.next_pause_end = earlier(due.next_pause_end, Some(not_before)),
                     false => due.moving_start.push(Arc::clone(partition)),
                 }
-            } else if !is_quiet || partition.has_fetch_failed() {
-                // The leader may have deleted the topic. Its id would end the session of all quiet partitions.
-                due.busy.push(Arc::clone(partition));
+            } else if member.is_settled(now) {
+                due.settled.push(Arc::clone(partition));
             } else {
-                due.quiet.push(Arc::clone(partition));
+                due.unsettled.push(Arc::clone(partition));
             }
             true
         });
         if !disk_work.has_room_to_catch_up() {
             due.behind.clear();
-        }
-        if !due.is_any_in_sync {
-            due.busy.append(&mut due.behind);
         }
         due
     }
@@ -149,7 +143,7 @@ impl Target {
         }
     }
 
-    /// Removes partitions that will wait in the quiet lane.
+    /// Removes partitions that will wait in the session lane.
     fn hand_over(&self, partitions: &[Arc<Partition>]) -> Vec<(PartitionFetch, Member)> {
         let mut members = self.members.lock();
         let handed = partitions.iter().filter_map(|partition| {
@@ -169,25 +163,28 @@ impl Target {
     fn note_active(&self, name: &TopicPartition) {
         if let Some(member) = self.members.lock().get_mut(name) {
             member.active_at = self.clock.monotonic();
+            if !member.partition.is_in_sync() {
+                member.unsettled_at = member.active_at;
+            }
         }
     }
 }
 
 #[derive(Default)]
 struct Due {
-    busy: Vec<Arc<Partition>>,
-    quiet: Vec<Arc<Partition>>,
-    /// Those that catch up while others are in sync.
+    settled: Vec<Arc<Partition>>,
+    unsettled: Vec<Arc<Partition>>,
+    /// Those that catch up.
     behind: Vec<Arc<Partition>>,
     moving_start: Vec<Arc<Partition>>,
     is_any_in_sync: bool,
-    /// True if there are quiet partitions in other lanes.
-    are_others_quiet: bool,
+    /// Set if settled partitions are in other lanes than the session's.
+    joining_wait: Option<Duration>,
     unsynced: Vec<Arc<Partition>>,
     next_pause_end: Option<Monotonic>,
 }
 
-fn earlier(one: Option<Monotonic>, other: Option<Monotonic>) -> Option<Monotonic> {
+fn earlier<T: Ord>(one: Option<T>, other: Option<T>) -> Option<T> {
     match (one, other) {
         (Some(one), Some(other)) => Some(one.min(other)),
         (one, other) => one.or(other),
@@ -199,7 +196,7 @@ pub(super) async fn run(target: Arc<Target>, peers: Arc<Peers>) {
     let mut fetching = Fetching {
         target,
         peers,
-        quiet: QuietLane::default(),
+        session: SessionLane::default(),
         lanes: [
             Lane::default(),
             Lane::default(),
@@ -210,6 +207,7 @@ pub(super) async fn run(target: Arc<Target>, peers: Arc<Peers>) {
         failures: 0,
         not_before: None,
         rotation: 0,
+        in_sync_active_at: None,
     };
     loop {
         fetching.turn().await;
@@ -219,12 +217,14 @@ pub(super) async fn run(target: Arc<Target>, peers: Arc<Peers>) {
 struct Fetching {
     target: Arc<Target>,
     peers: Arc<Peers>,
-    quiet: QuietLane,
+    session: SessionLane,
     lanes: [Lane; 4],
     disk_work: DiskWork,
     failures: u32,
     not_before: Option<Monotonic>,
     rotation: usize,
+    /// The time when a replica that is in sync last had new records.
+    in_sync_active_at: Option<Monotonic>,
 }
 
 impl Fetching {
@@ -237,12 +237,12 @@ impl Fetching {
         let (from, completed) = tokio::select! {
             biased;
             ended = self.disk_work.ended() => return self.go_on_after(ended),
-            done = first.completion() => (From::Lane(BUSY_LANES[0]), done),
-            done = second.completion() => (From::Lane(BUSY_LANES[1]), done),
-            (done, members) = self.quiet.completion() => {
+            done = first.completion() => (From::Lane(PLAIN_LANES[0]), done),
+            done = second.completion() => (From::Lane(PLAIN_LANES[1]), done),
+            (done, members) = self.session.completion() => {
                 target.take_back(members);
-                target.take_back(self.quiet.check(&self.peers));
-                (From::Quiet, done)
+                target.take_back(self.session.check(&self.peers));
+                (From::Session, done)
             }
             done = behind.completion() => (From::Lane(CATCH_UP_LANE), done),
             done = moving_start.completion() => (From::Lane(MOVING_START_LANE), done),
@@ -274,7 +274,11 @@ impl Fetching {
         if !self.disk_work.has_room() {
             return None;
         }
-        let mut due = self.target.due(&mut self.quiet, &self.disk_work);
+        let mut due = self.target.due(&mut self.session, &self.disk_work);
+        let is_any_awaited = self.in_sync_active_at.is_some_and(|at| now.since(at) < QUIET_AFTER);
+        if !due.is_any_in_sync && !is_any_awaited {
+            due.unsettled.append(&mut due.behind);
+        }
         for partition in due.unsynced.drain(..) {
             self.disk_work.sync(partition);
         }
@@ -285,20 +289,20 @@ impl Fetching {
                 self.launch(lane, partitions);
             }
         }
-        let free = BUSY_LANES.into_iter().find(|lane| self.lanes[*lane].is_free());
-        if self.quiet.is_free() {
+        let free = PLAIN_LANES.into_iter().find(|lane| self.lanes[*lane].is_free());
+        if self.session.is_free() {
             if free.is_none() {
-                due.quiet.append(&mut due.busy);
+                due.settled.append(&mut due.unsettled);
             }
-            let joining = self.target.hand_over(&due.quiet);
-            self.quiet.launch(&self.peers, self.target.leader, joining, due.are_others_quiet);
-        } else if !self.quiet.completes_soon() {
-            due.busy.append(&mut due.quiet);
+            let joining = self.target.hand_over(&due.settled);
+            self.session.launch(&self.peers, self.target.leader, joining, due.joining_wait);
+        } else if !self.session.completes_soon() {
+            due.unsettled.append(&mut due.settled);
         }
         match free {
-            _ if due.busy.is_empty() => due.next_pause_end,
+            _ if due.unsettled.is_empty() => due.next_pause_end,
             Some(lane) => {
-                self.launch(lane, &due.busy);
+                self.launch(lane, &due.unsettled);
                 due.next_pause_end
             }
             None => self.make_room(now, due.next_pause_end),
@@ -308,8 +312,8 @@ impl Fetching {
     /// Frees a lane for partitions that have come to this leader while all lanes wait in long
     /// polls.
     fn make_room(&mut self, now: Monotonic, wake_at: Option<Monotonic>) -> Option<Monotonic> {
-        let [first, second] = BUSY_LANES.map(|lane| self.lanes[lane].busy_since());
-        let lane = if first <= second { BUSY_LANES[0] } else { BUSY_LANES[1] };
+        let [first, second] = PLAIN_LANES.map(|lane| self.lanes[lane].busy_since());
+        let lane = if first <= second { PLAIN_LANES[0] } else { PLAIN_LANES[1] };
         let parked_at = self.lanes[lane].busy_since().map(|since| since.plus(PARKED_AFTER));
         if parked_at.is_some_and(|parked_at| parked_at > now) {
             return earlier(parked_at, wake_at);
@@ -344,7 +348,7 @@ impl Fetching {
         }
         if matches!(error, FetchError::Silent(_)) {
             // A cut has hit the other connections too. Each would take as long to find that out.
-            self.lanes.iter_mut().chain([&mut self.quiet.lane]).for_each(Lane::close_if_idle);
+            self.lanes.iter_mut().chain([&mut self.session.lane]).for_each(Lane::close_if_idle);
         }
         if self.failures == 0 {
             tracing::warn!(leader = %self.target.leader, %error, "cannot fetch from the leader");
@@ -362,7 +366,7 @@ impl Fetching {
 
     fn lane(&mut self, from: From) -> &mut Lane {
         match from {
-            From::Quiet => &mut self.quiet.lane,
+            From::Session => &mut self.session.lane,
             From::Lane(lane) => &mut self.lanes[lane],
         }
     }
@@ -394,7 +398,7 @@ impl Fetching {
         let mut size_bytes = 0;
         let Matched { by_partition, has_unrequested } = match_response(&fetches, response);
         if has_unrequested {
-            self.quiet.begin_session_anew();
+            self.session.begin_session_anew();
         }
         let (mut catching_up, mut closed) = (Vec::new(), Vec::new());
         for (fetch, followed_records) in fetches.iter().zip(by_partition) {
@@ -448,6 +452,9 @@ impl Fetching {
             Followed::Done { appended: true } | Followed::AdvanceStart { appended: true, .. }
         ) {
             self.target.note_active(name);
+            if partition.is_in_sync() {
+                self.in_sync_active_at = Some(self.now());
+            }
         }
         match next {
             Followed::Done { .. } => {}
@@ -467,7 +474,7 @@ impl Fetching {
             Followed::Cut(cut) => {
                 // The next fetch may have the same position. The session would keep the old basis then (rule `cuts`).
                 if cut == Cut::To(fetch.params.position.fetch_offset) {
-                    self.quiet.begin_session_anew();
+                    self.session.begin_session_anew();
                 }
                 self.disk_work.cut(&self.peers, partition, cut);
             }
@@ -486,7 +493,7 @@ impl Fetching {
             }
             Ended::Changed(partition) => self.target.note_active(&partition),
             // In a new session the leader reports its log start again.
-            Ended::StartMoved { has_failed: true, .. } => self.quiet.begin_session_anew(),
+            Ended::StartMoved { has_failed: true, .. } => self.session.begin_session_anew(),
             Ended::StartMoved { has_failed: false, .. } => {}
         }
     }

@@ -1,5 +1,5 @@
-//! The lane of the partitions without new records. They stay in one fetch session, and the leader answers only when one
-//! of them has news. So neither side does anything for the others, however many there are.
+//! The lane of the partitions that only fetch and append. They stay in one fetch session, and the leader mentions only
+//! those with news. So neither side does anything for the others, however many there are.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -17,8 +17,6 @@ use ottla_types::{
     ErrorCode, Monotonic, NodeId, PartitionId, TopicId, TopicIdPartition, TopicName,
 };
 
-/// While partitions that have become quiet are in other lanes, this one waits only for so long, so that they can join.
-const JOINING_WAIT: Duration = Duration::from_millis(20);
 /// In the time of a long poll, one partition in so many is looked at: something may have changed on this side alone.
 const CHECKED_SHARE: usize = 16;
 
@@ -30,7 +28,7 @@ struct Waiting {
 
 /// See the module's documentation.
 #[derive(Default)]
-pub(super) struct QuietLane {
+pub(super) struct SessionLane {
     pub(super) lane: Lane,
     session: Session,
     waiting: BTreeMap<TopicIdPartition, Waiting>,
@@ -41,12 +39,12 @@ pub(super) struct QuietLane {
     checked_at: Monotonic,
 }
 
-impl QuietLane {
+impl SessionLane {
     pub(super) fn is_free(&self) -> bool {
         self.lane.is_free()
     }
 
-    /// True if partitions that have become quiet should wait for the end of the fetch under way, and then join.
+    /// True if partitions that have settled should wait for the end of the fetch under way, and then join.
     pub(super) fn completes_soon(&self) -> bool {
         self.completes_soon && !self.is_free()
     }
@@ -68,14 +66,14 @@ impl QuietLane {
         Some((fetch, member))
     }
 
-    /// Sends the next fetch, with `joining` beside those that wait already. `others_are_quiet` tells that more
-    /// partitions would join if they could.
+    /// Sends the next fetch, with `joining` beside those that wait already. If more partitions would join,
+    /// `joining_wait` is the longest that they may have to wait for that.
     pub(super) fn launch(
         &mut self,
         peers: &Arc<Peers>,
         leader: NodeId,
         joining: Vec<(PartitionFetch, Member)>,
-        others_are_quiet: bool,
+        joining_wait: Option<Duration>,
     ) {
         let mut named = Vec::new();
         for (fetch, member) in joining {
@@ -93,9 +91,9 @@ impl QuietLane {
         let left = std::mem::take(&mut self.left);
         let session_fields =
             self.session.next(named.iter().map(PartitionFetch::session_entry), left);
-        self.completes_soon = others_are_quiet;
+        self.completes_soon = joining_wait.is_some();
         let longest = peers.context.options.fetch_wait_max;
-        let max_wait = if others_are_quiet { JOINING_WAIT.min(longest) } else { longest };
+        let max_wait = joining_wait.map_or(longest, |wait| wait.min(longest));
         self.lane.launch_with(peers, leader, named, session_fields, max_wait);
     }
 
