@@ -2,6 +2,7 @@
 //! once.
 
 use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use super::gathered::{FetchSpec, Gathered};
 use super::idle::IdleWatch;
 use super::partition::{Comparisons, FetchPartition, FetchedPartition, Partition, Produced};
 use super::replicas::Replicas;
-use super::waiters::{Interest, Waiter, WaiterKey};
+use super::waiters::{Interest, Waiter, WaiterKey, waking_together};
 use ottla_types::{ErrorCode, LeaderEpoch, Monotonic};
 
 /// Nothing moves when a session or a confirmation expires, and a produce that waits holds up its whole connection.
@@ -81,10 +82,14 @@ impl Replicas {
         let mut moved = Vec::new();
         loop {
             let known = gathered.len();
-            for wanted in joining.drain(..) {
-                let found = self.partition(&wanted.topic_partition);
-                gathered.add(wanted, found).await;
-            }
+            // A follower's offsets raise high watermarks.
+            waking_together(pin!(async {
+                for wanted in joining.drain(..) {
+                    let found = self.partition(&wanted.topic_partition);
+                    gathered.add(wanted, found).await;
+                }
+            }))
+            .await;
             if !waits || gathered.is_enough() {
                 break;
             }
@@ -103,6 +108,7 @@ impl Replicas {
             if gathered.is_enough() {
                 break;
             }
+            let mut numbers = Vec::new();
             tokio::select! {
                 biased;
                 () = &mut over => {
@@ -113,7 +119,16 @@ impl Replicas {
                     break;
                 }
                 indexes = waiter.moved() => moved = indexes,
-                Some(numbers) = OptionFuture::from(idle.map(IdleWatch::moved)) => joining = join(&numbers),
+                Some(woken) = OptionFuture::from(idle.map(IdleWatch::moved)) => numbers = woken,
+            }
+            // One Produce moves partitions of both kinds, and one response shall have them all.
+            moved.extend(waiter.take_moved());
+            numbers.extend(idle.map(IdleWatch::take_moved).unwrap_or_default());
+            for index in moved.drain(..) {
+                gathered.refresh(index).await;
+            }
+            if !numbers.is_empty() {
+                joining = join(&numbers);
             }
         }
         if gathered.has_only_loads() {

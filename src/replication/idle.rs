@@ -57,7 +57,7 @@ impl IdleWatch {
 
     #[cfg(feature = "testing")]
     pub fn note_moved(&self, number: usize) {
-        self.waiter.wake(number);
+        Arc::clone(&self.waiter).wake(number);
     }
 }
 

@@ -100,3 +100,4 @@ pub use restores::Restore;
 pub use single_records::Reading;
 pub use taking_over::Service;
 pub use throttle::{Pace, Side};
+pub use waiters::waking_together;

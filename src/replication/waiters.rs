@@ -1,7 +1,9 @@
 //! Wakes the requests that wait for a partition to move: long polls for new records, producers for
 //! the high watermark. They do not poll.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -32,15 +34,51 @@ pub(super) struct Waiter {
     moved: Mutex<Vec<usize>>,
 }
 
+thread_local! {
+    /// The waiters to wake at the end of the poll of [`waking_together`] that this thread is in.
+    static DEFERRED: RefCell<Option<SmallVec<[Arc<Waiter>; 16]>>> = const { RefCell::new(None) };
+}
+
+/// Runs a request that moves many partitions. Their waiters are woken when it ends or has to wait. One that is woken for
+/// the first partition would answer with that alone, and the others would cost another round trip.
+pub fn waking_together<F: Future>(mut request: Pin<&mut F>) -> impl Future<Output = F::Output> {
+    std::future::poll_fn(move |context| {
+        let _deferring = Deferring::begin();
+        request.as_mut().poll(context)
+    })
+}
+
+/// Wakes when it is dropped, so also after a panic.
+struct Deferring;
+
+impl Deferring {
+    fn begin() -> Deferring {
+        DEFERRED.with_borrow_mut(|deferred| _ = deferred.get_or_insert_default());
+        Deferring
+    }
+}
+
+impl Drop for Deferring {
+    fn drop(&mut self) {
+        for waiter in DEFERRED.take().into_iter().flatten() {
+            waiter.woken.notify_one();
+        }
+    }
+}
+
 impl Waiter {
-    pub(super) fn wake(&self, index: usize) {
+    pub(super) fn wake(self: Arc<Self>, index: usize) {
         {
             let mut moved = self.moved.lock();
             if let Err(at) = moved.binary_search(&index) {
                 moved.insert(at, index);
             }
         }
-        self.woken.notify_one();
+        DEFERRED.with_borrow_mut(|deferred| match deferred {
+            Some(deferred) if deferred.iter().rev().take(8).any(|it| Arc::ptr_eq(it, &self)) => {}
+            Some(deferred) => deferred.push(self),
+            None => self.woken.notify_one(),
+        });
     }
 
     /// Takes the numbers of the partitions that have moved.
@@ -172,6 +210,24 @@ mod tests {
         assert_eq!(woken_by(&|| waiters.wake_committed(Offset(4))), [2]);
         assert_eq!(woken_by(&|| waiters.wake_committed(Offset(5))), [2, 3]);
         assert_eq!(woken_by(&|| waiters.wake_all()), [0, 1, 2, 3, 4]);
+    }
+
+    #[tokio::test]
+    async fn request_wakes_its_waiters_when_it_has_to_wait() {
+        let waiter = Arc::new(Waiter::default());
+        let is_woken = || futures::FutureExt::now_or_never(waiter.woken.notified()).is_some();
+        let request = std::pin::pin!(async {
+            for index in [2, 1] {
+                Arc::clone(&waiter).wake(index);
+                assert!(!is_woken());
+            }
+            std::future::pending::<()>().await;
+        });
+        assert!(futures::poll!(waking_together(request)).is_pending());
+        assert!(is_woken());
+        assert_eq!(waiter.take_moved(), [1, 2]);
+        Arc::clone(&waiter).wake(3);
+        assert!(is_woken(), "nothing is deferred outside of a request");
     }
 
     /// A follower's fetch raises the high watermark itself, and would have to read twice.

@@ -12,6 +12,7 @@
 //! Before a producer's first records of a transaction in a partition, the transaction's coordinator
 //! is asked (`transactional`).
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,7 +33,7 @@ use ottla_protocol::messages::produce::{
     ProduceResponse, TopicProduceData, TopicProduceResponse,
 };
 use ottla_record::BatchHeader;
-use ottla_replication::{Partition, ProduceError, Produced, Replicas};
+use ottla_replication::{Partition, ProduceError, Produced, Replicas, waking_together};
 use ottla_types::{ErrorCode, TimestampMs, TopicId, TopicName, TopicPartition};
 
 pub(crate) struct Produce {
@@ -87,12 +88,13 @@ impl Handler for Produce {
         let origins = self.origins(&request, version).await;
         let mut waiting = Vec::new();
         let mut response = ProduceResponse::default();
-        for topic in request.topic_data {
-            let index = response.responses.len();
-            response
-                .responses
-                .push(self.append_topic(topic, index, terms, &origins, &mut waiting).await);
-        }
+        waking_together(pin!(async {
+            for (index, topic) in request.topic_data.into_iter().enumerate() {
+                let appended = self.append_topic(topic, index, terms, &origins, &mut waiting).await;
+                response.responses.push(appended);
+            }
+        }))
+        .await;
         if acks == 0 {
             return match first_error(&response) {
                 None => Outcome::Silence,

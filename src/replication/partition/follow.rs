@@ -163,10 +163,11 @@ impl Partition {
     }
 
     fn log_view(&self) -> LogView {
+        let log = self.log.load();
         LogView {
-            start: self.log().log_start_offset(),
-            end: self.log().log_end_offset(),
-            latest_epoch: self.log().latest_epoch().unwrap_or(LeaderEpoch::NONE),
+            start: log.log_start_offset(),
+            end: log.log_end_offset(),
+            latest_epoch: log.latest_epoch().unwrap_or(LeaderEpoch::NONE),
         }
     }
 

@@ -143,6 +143,27 @@ async fn consumer_fetch_includes_idle_partition_once_its_records_are_committed()
 }
 
 #[tokio::test]
+async fn one_response_has_the_served_and_the_idle_partitions_that_moved_together() {
+    let mut cluster = Cluster::start(1, settings(1)).await;
+    let names = ["orders", "payments"].map(|topic| ottla_types::TopicPartition::new(topic, 0));
+    names.iter().for_each(|name| _ = cluster.create(&name.topic, &[1]));
+    let replicas = &cluster.node(1).replicas;
+    let leads = |name| replicas.partition(name).is_ok_and(|it| it.leading_epoch().is_ok());
+    eventually("the leaders", || names.iter().all(leads)).await;
+    let partitions = names.each_ref().map(|name| replicas.partition(name).unwrap());
+    let idle = IdleWatch::new(false);
+    idle.watch(7, &partitions[1]);
+    let join =
+        |_: &[usize]| vec![FetchPartition { topic_partition: names[1].clone(), ..wanted(0) }];
+    let spec = consumer(wanted(0), Duration::from_secs(60));
+    let mut fetching = std::pin::pin!(replicas.fetch_beside_idle(spec, Some(&idle), join));
+    assert!(futures::poll!(&mut fetching).is_pending());
+    partitions.iter().for_each(|partition| _ = partition.produce(batch(2), 1).unwrap());
+    let ends: Vec<_> = fetching.await.iter().map(|it| it.next_offset).collect();
+    assert_eq!(ends, [Offset(2); 2]);
+}
+
+#[tokio::test]
 async fn idle_watch_does_not_keep_a_deleted_partition() {
     let mut cluster = Cluster::start(1, settings(1)).await;
     let topic_id = cluster.create("orders", &[1]);

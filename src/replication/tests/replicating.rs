@@ -20,6 +20,23 @@ async fn acknowledged_records_are_on_every_replica() {
 }
 
 #[tokio::test]
+async fn busy_partition_joins_the_fetch_session_and_stays_there() {
+    let mut cluster = Cluster::start(2, settings(2)).await;
+    cluster.create("orders", &[1, 2]);
+    cluster.until_leading(1).await;
+    let (fetches, began) = (&cluster.node(1).fetches, Instant::now());
+    while fetches.lock().iter().all(|it| it.session_epoch == -1) {
+        assert!(began.elapsed() < SOON, "no session");
+        cluster.produce(1, 1, -1).await.unwrap();
+    }
+    fetches.lock().clear();
+    for _ in 0..10 {
+        cluster.produce(1, 1, -1).await.unwrap();
+    }
+    assert!(fetches.lock().iter().all(|it| it.session_epoch != -1));
+}
+
+#[tokio::test]
 async fn large_batches_are_replicated_whole() {
     let cluster = Cluster::with_orders(3).await;
     for _ in 0..4 {

@@ -411,7 +411,8 @@ impl Session {
                 {
                     entry.sent = None;
                 }
-                entry.wanted = wanted;
+                // This request reads it after that move.
+                (entry.wanted, entry.has_moved) = (wanted, false);
             }
             None => {
                 self.last_turn += 1;
