@@ -8,9 +8,10 @@ use rdkafka::Offset;
 use rdkafka::TopicPartitionList;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::message::{Header, Headers, Message, OwnedHeaders, OwnedMessage};
-use rdkafka::producer::{BaseRecord, Producer, ThreadedProducer};
+use rdkafka::producer::{BaseProducer, BaseRecord, Producer, ThreadedProducer};
 
-use crate::harness::{Cluster, PATIENCE, ottla_command};
+use crate::harness::{Cluster, PATIENCE, eventually, ottla_command};
+use crate::lost_majority::get;
 
 /// Reads `count` records of one partition from its beginning.
 pub fn read(cluster: &Cluster, topic: &str, partition: i32, count: usize) -> Vec<OwnedMessage> {
@@ -102,6 +103,31 @@ fn produce_appends_with_acks_0_1_all_and_with_idempotence() {
         sent += 100;
         assert_eq!(read(&cluster, "acks", 0, sent).len(), sent);
     }
+}
+
+#[test]
+fn followers_cost_a_leader_only_the_partitions_that_have_changed() {
+    const PARTITIONS: i32 = 60;
+    const READS: &str = "kafka_server_brokertopicmetrics_totalfetchrequests_total{topic=\"wide\"} ";
+    let cluster = Cluster::start(3, "ottla.http.listeners=http://127.0.0.1:0");
+    cluster.create_topic("wide", PARTITIONS, 3, &[]);
+    let producer: BaseProducer = cluster.client().set("linger.ms", "0").create().unwrap();
+    let reads = || -> i32 {
+        let pages = cluster.nodes.iter().map(|node| get(node, "/metrics/jmx"));
+        pages.filter_map(|page| page.split(READS).nth(1)?.lines().next()?.parse::<i32>().ok()).sum()
+    };
+    // A round over all partitions of a leader would take 20 reads for each follower.
+    eventually("a record to cost few reads", || {
+        let before = reads();
+        for partition in 0..PARTITIONS {
+            let record = BaseRecord::<(), _>::to("wide").partition(partition).payload("x");
+            producer.send(record).unwrap();
+            while producer.in_flight_count() > 0 {
+                producer.poll(Duration::from_millis(1));
+            }
+        }
+        (2..12).contains(&((reads() - before) / PARTITIONS)).then_some(())
+    });
 }
 
 #[test]

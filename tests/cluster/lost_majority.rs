@@ -56,7 +56,7 @@ fn text(bytes: &[u8]) -> String {
 }
 
 /// Returns the whole response of the node's console.
-fn get(node: &Node, path: &str) -> String {
+pub fn get(node: &Node, path: &str) -> String {
     let logged = node.log_output();
     let address = logged.lines().rev().find_map(|line| line.split("console at http://").nth(1));
     let address = address.expect("the console's address");

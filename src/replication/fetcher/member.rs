@@ -17,7 +17,7 @@ pub(super) struct Member {
     pub(super) partition: Arc<Partition>,
     /// The time when it last had new records, or was added.
     pub(super) active_at: Monotonic,
-    /// The time when it was added, or last did more than fetch and append in sync.
+    /// The time when it was added, or last did more than fetch and append.
     pub(super) unsettled_at: Monotonic,
     /// True if there is still much to fetch.
     pub(super) catches_up: bool,
@@ -29,9 +29,12 @@ impl Member {
     }
 
     /// True if it belongs in the session. The leader may not know a new topic yet, or have deleted one whose fetch has
-    /// failed: its id would end the session of all partitions.
+    /// failed: its id would end the session of all partitions. No producer shall wait behind the backlog of a replica that
+    /// is not in sync.
     pub(super) fn is_settled(&self, now: Monotonic) -> bool {
-        now.since(self.unsettled_at) >= SETTLED_AFTER && !self.partition.has_fetch_failed()
+        now.since(self.unsettled_at) >= SETTLED_AFTER
+            && self.partition.is_in_sync()
+            && !self.partition.has_fetch_failed()
     }
 
     pub(super) fn joining_wait(&self, now: Monotonic) -> Duration {

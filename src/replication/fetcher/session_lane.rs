@@ -37,6 +37,8 @@ pub(super) struct SessionLane {
     completes_soon: bool,
     checked_to: Option<TopicIdPartition>,
     checked_at: Monotonic,
+    /// The time when all were last looked at, while a disk is full.
+    all_checked_at: Option<Monotonic>,
 }
 
 impl SessionLane {
@@ -139,21 +141,26 @@ impl SessionLane {
     }
 
     /// Takes out what should no longer wait, as something has changed on this side: a few partitions are looked at each
-    /// time, and all while a disk is full. A replica without room must not seem to keep up.
+    /// time, and all now and then while a disk is full. A replica without room must not seem to keep up.
     pub(super) fn check(&mut self, peers: &Peers) -> Vec<Member> {
+        let (now, wait) = (peers.context.clock.monotonic(), peers.context.options.fetch_wait_max);
         let is_any_full = peers.is_any_directory_full();
-        let now = peers.context.clock.monotonic();
+        self.all_checked_at.take_if(|at| !is_any_full || now.since(*at) >= wait / 2);
+        let checks_all = is_any_full && self.all_checked_at.is_none();
+        if checks_all {
+            self.all_checked_at = Some(now);
+        }
         let passed = now.since(std::mem::replace(&mut self.checked_at, now)).as_millis().max(1);
         // By time, or each partition that wakes would cost a look at thousands.
-        let fetches = (peers.context.options.fetch_wait_max.as_millis() / passed).max(1);
-        let count = match is_any_full {
+        let fetches = (wait.as_millis() / passed).max(1);
+        let count = match checks_all {
             true => self.waiting.len(),
             false => {
                 self.waiting.len().div_ceil(CHECKED_SHARE * usize::try_from(fetches).unwrap_or(1))
             }
         };
         let from = self.checked_to.take().map_or(Bound::Unbounded, Bound::Excluded);
-        let from = if is_any_full { Bound::Unbounded } else { from };
+        let from = if checks_all { Bound::Unbounded } else { from };
         let mut changed = Vec::new();
         for (id, waiting) in self.waiting.range((from, Bound::Unbounded)).take(count) {
             self.checked_to = Some(*id);

@@ -163,9 +163,12 @@ impl Target {
     fn note_active(&self, name: &TopicPartition) {
         if let Some(member) = self.members.lock().get_mut(name) {
             member.active_at = self.clock.monotonic();
-            if !member.partition.is_in_sync() {
-                member.unsettled_at = member.active_at;
-            }
+        }
+    }
+
+    fn unsettle(&self, name: &TopicPartition) {
+        if let Some(member) = self.members.lock().get_mut(name) {
+            member.unsettled_at = self.clock.monotonic();
         }
     }
 }
@@ -291,9 +294,6 @@ impl Fetching {
         }
         let free = PLAIN_LANES.into_iter().find(|lane| self.lanes[*lane].is_free());
         if self.session.is_free() {
-            if free.is_none() {
-                due.settled.append(&mut due.unsettled);
-            }
             let joining = self.target.hand_over(&due.settled);
             self.session.launch(&self.peers, self.target.leader, joining, due.joining_wait);
         } else if !self.session.completes_soon() {
@@ -395,6 +395,7 @@ impl Fetching {
         // No pause for partitions that an incremental response does not mention: they are
         // unchanged, or the session has ended and is begun anew at once.
         let pauses = !is_incremental;
+        let is_session_refused = matches!(from, From::Session) && response.session_id == 0;
         let mut size_bytes = 0;
         let Matched { by_partition, has_unrequested } = match_response(&fetches, response);
         if has_unrequested {
@@ -409,6 +410,10 @@ impl Fetching {
             };
             let length = followed_records.records.len();
             size_bytes += length;
+            if is_session_refused && length > 0 {
+                // Without a session nobody rotates the partitions of that lane, and the first would starve the others.
+                self.target.unsettle(partition.topic_partition());
+            }
             if !partition.is_in_sync() {
                 self.target.note_size(partition.topic_partition(), length);
             }

@@ -20,7 +20,7 @@ async fn acknowledged_records_are_on_every_replica() {
 }
 
 #[tokio::test]
-async fn busy_partition_joins_the_fetch_session_and_stays_there() {
+async fn busy_partition_asks_for_a_fetch_session_and_does_without_if_it_gets_none() {
     let mut cluster = Cluster::start(2, settings(2)).await;
     cluster.create("orders", &[1, 2]);
     cluster.until_leading(1).await;
@@ -33,7 +33,7 @@ async fn busy_partition_joins_the_fetch_session_and_stays_there() {
     for _ in 0..10 {
         cluster.produce(1, 1, -1).await.unwrap();
     }
-    assert!(fetches.lock().iter().all(|it| it.session_epoch != -1));
+    assert!(fetches.lock().iter().any(|it| it.session_epoch == -1));
 }
 
 #[tokio::test]
