@@ -83,12 +83,17 @@ pub struct Brokers {
 
 impl Brokers {
     /// Starts `count` nodes with their logs below `folder`, and creates [`TOPIC`] with a replica on each.
-    pub fn start(product: &Product, count: usize, folder: &Path) -> Brokers {
+    pub fn start(
+        product: &Product,
+        count: usize,
+        folder: &Path,
+        retention_check_ms: u32,
+    ) -> Brokers {
         let root = tempfile::tempdir_in(folder).unwrap();
         let extra = format!(
             "offsets.topic.replication.factor={count}\n\
-             log.retention.check.interval.ms=100\nlog.initial.task.delay.ms=0\n\
-             log.segment.delete.delay.ms=0\nlog.cleaner.backoff.ms=100"
+             log.retention.check.interval.ms={retention_check_ms}\nlog.initial.task.delay.ms=0\n\
+             log.segment.delete.delay.ms=0\nlog.cleaner.backoff.ms=100\ngroup.initial.rebalance.delay.ms=0"
         );
         let hosts = vec![Host::local(); count];
         let mut cluster = Cluster::configure(root, product.program(), &hosts, 1, &extra);
@@ -98,8 +103,17 @@ impl Brokers {
             node.run(&mut command);
         }
         let brokers = Brokers { is_kafka: product.is_kafka(), cluster };
-        brokers.create_topic(TOPIC, &RETENTION);
+        brokers.create_topic(TOPIC, 1, &RETENTION);
         brokers
+    }
+
+    pub fn bootstrap(&self) -> String {
+        self.cluster.bootstrap()
+    }
+
+    /// The ids of their processes, with commas between them.
+    pub fn pids(&self) -> String {
+        self.cluster.pids().map(|pid| pid.to_string()).collect::<Vec<_>>().join(",")
     }
 
     pub fn client(&self) -> ClientConfig {
@@ -109,25 +123,30 @@ impl Brokers {
         config
     }
 
-    /// Creates a topic of one partition, once all brokers are there.
-    pub fn create_topic(&self, name: &str, configs: &[(&str, &str)]) {
+    /// Creates a topic with a replica on each broker, once all are there.
+    pub fn create_topic(&self, name: &str, partitions: usize, configs: &[(&str, &str)]) {
         let admin: AdminClient<DefaultClientContext> = self.client().create().unwrap();
         let count = self.cluster.nodes.len();
         eventually_within(3 * PATIENCE, "the brokers", || {
             let metadata = admin.inner().fetch_metadata(None, Duration::from_secs(1)).ok()?;
             (metadata.brokers().len() == count).then_some(())
         });
-        let topic = NewTopic::new(name, 1, TopicReplication::Fixed(count as i32));
+        let topic = NewTopic::new(name, partitions as i32, TopicReplication::Fixed(count as i32));
         let topic = configs.iter().fold(topic, |topic, (key, value)| topic.set(key, value));
-        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-        let created = runtime.block_on(admin.create_topics([&topic], &AdminOptions::new()));
-        created.unwrap().remove(0).unwrap();
+        let options = AdminOptions::new().operation_timeout(Some(PATIENCE));
+        block_on(admin.create_topics([&topic], &options)).unwrap().remove(0).unwrap();
+    }
+
+    pub fn delete_topic(&self, name: &str) {
+        let admin: AdminClient<DefaultClientContext> = self.client().create().unwrap();
+        let options = AdminOptions::new().operation_timeout(Some(PATIENCE));
+        block_on(admin.delete_topics(&[name], &options)).unwrap().remove(0).unwrap();
     }
 
     /// Creates a topic that is compacted after each new segment.
     pub fn create_compacted_topic(&self) -> &'static str {
         let name = "compacted";
-        self.create_topic(name, &[SEGMENT_BYTES, ("cleanup.policy", "compact")]);
+        self.create_topic(name, 1, &[SEGMENT_BYTES, ("cleanup.policy", "compact")]);
         name
     }
 
@@ -135,4 +154,8 @@ impl Brokers {
     pub fn cpu_seconds(&self) -> f64 {
         self.cluster.cpu_seconds()
     }
+}
+
+fn block_on<T>(future: impl Future<Output = T>) -> T {
+    tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(future)
 }

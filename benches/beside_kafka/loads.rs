@@ -120,7 +120,7 @@ pub struct Filled {
 
 pub fn fill(brokers: &Brokers) -> Filled {
     let topic = "kept";
-    brokers.create_topic(topic, &[]);
+    brokers.create_topic(topic, 1, &[]);
     Filled { topic, records: send(brokers, (topic, "all"), RECORD_BYTES, |count| count < 500_000) }
 }
 

@@ -2,13 +2,14 @@
 //!
 //!     ./scripts/bench.sh beside_kafka [OPTIONS] [PART...]
 //!
-//! The parts are `one`, `three` and `disk`: one broker and three with their logs in memory (`/dev/shm`),
-//! and three with their logs in `target`. The clusters run in turn, each from the same properties, and
-//! share the machine with their client, librdkafka. Kafka needs a JDK and Maven.
+//! The parts `one` and `three` have so many brokers with their logs in memory (`/dev/shm`). `disk` and `wide` have three
+//! with their logs in `target`. The clusters run in turn, each from the same properties, and share the machine with their
+//! client. That is librdkafka on one partition; for `wide` it is franz-go on many. Kafka needs a JDK and Maven, `wide`
+//! needs Go, and its counts need `perf`.
 //!
 //! `OTTLA` names the binaries to measure instead of this build's, with `:` between them.
 //!
-//! - `brokers`: starts a cluster; `loads`: the clients; `bare`, `relay`: the machine's limits; `table`: the report
+//! - `brokers`: starts a cluster; `loads`, `wide`: the clients; `bare`, `relay`: the machine's limits; `table`: the report
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod bare;
@@ -19,6 +20,7 @@ mod harness;
 mod loads;
 mod relay;
 mod table;
+mod wide;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -51,7 +53,7 @@ struct Options {
     compact: bool,
     #[arg(long)]
     without_kafka: bool,
-    #[arg(default_values = ["one", "three", "disk"])]
+    #[arg(default_values = ["one", "three", "disk", "wide"])]
     parts: Vec<Part>,
     /// Cargo passes it.
     #[arg(long, hide = true)]
@@ -63,6 +65,7 @@ enum Part {
     One,
     Three,
     Disk,
+    Wide,
 }
 
 fn main() {
@@ -79,6 +82,7 @@ fn main() {
                 Part::One => one_broker(product, options.rounds, &mut table),
                 Part::Three => three_brokers(product, options.rounds, &mut table),
                 Part::Disk => on_disk(product, &options, &mut table),
+                Part::Wide => many_partitions(product, options.rounds, &mut table),
             }
         }
         table.print();
@@ -92,7 +96,7 @@ fn memory() -> PathBuf {
 
 fn one_broker(product: &Product, rounds: usize, table: &mut Table) {
     let name = product.name();
-    let brokers = Brokers::start(product, 1, &memory());
+    let brokers = Brokers::start(product, 1, &memory(), 100);
     loads::warm_up(&brokers, "1");
     let filled = loads::fill(&brokers);
     for _ in 0..rounds {
@@ -111,7 +115,7 @@ fn one_broker(product: &Product, rounds: usize, table: &mut Table) {
 
 fn three_brokers(product: &Product, rounds: usize, table: &mut Table) {
     let name = product.name();
-    let brokers = Brokers::start(product, 3, &memory());
+    let brokers = Brokers::start(product, 3, &memory(), 100);
     loads::warm_up(&brokers, "all");
     for _ in 0..rounds {
         let (writing, sending) =
@@ -130,7 +134,7 @@ fn three_brokers(product: &Product, rounds: usize, table: &mut Table) {
 
 fn on_disk(product: &Product, options: &Options, table: &mut Table) {
     let (name, rate, seconds) = (product.name(), options.disk_rate, options.disk_seconds);
-    let brokers = Brokers::start(product, 3, Path::new(DISK));
+    let brokers = Brokers::start(product, 3, Path::new(DISK), 100);
     loads::warm_up(&brokers, "all");
     let topic = if options.compact { brokers.create_compacted_topic() } else { TOPIC };
     rustix::fs::sync();
@@ -145,4 +149,17 @@ fn on_disk(product: &Product, options: &Options, table: &mut Table) {
     drop(brokers);
     let time = Duration::from_secs(seconds.min(60));
     table.latency(load, BARE, &relay::paced(3, Path::new(DISK), rate, time));
+}
+
+fn many_partitions(product: &Product, rounds: usize, table: &mut Table) {
+    wide::build_client();
+    let brokers = Brokers::start(product, 3, Path::new(DISK), 1_000);
+    wide::warm_up(&brokers);
+    for load in std::iter::repeat_n(wide::LOADS, rounds).flatten() {
+        table.add(load.name, &product.name(), wide::measure(&brokers, load));
+        if load.rate > 0 && load.producers == 1 && !product.is_kafka() {
+            let cpu_us = relay::spread(load.partitions, Path::new(DISK), load.rate, MEASURED);
+            table.add(load.name, BARE, vec![("CPU µs/record", cpu_us)]);
+        }
+    }
 }

@@ -10,6 +10,8 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
 use crate::bare::thread_cpu_seconds;
 use crate::loads::{RECORD_BYTES, at_pace};
 use crate::table::Latency;
@@ -46,39 +48,94 @@ pub fn paced(replicas: usize, folder: &Path, per_second: u32, time: Duration) ->
 }
 
 /// Returns the connection to a new replica, and its thread. That ends with the connection, and returns its processor time.
-fn start_replica(folder: &Path, mut followers: Vec<TcpStream>) -> (TcpStream, JoinHandle<f64>) {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let connection = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-    let (mut stream, _) = listener.accept().unwrap();
-    connection.set_nodelay(true).and(stream.set_nodelay(true)).unwrap();
+fn start_replica(folder: &Path, followers: Vec<TcpStream>) -> (TcpStream, JoinHandle<f64>) {
+    let (connection, stream) = connected();
     let folder = folder.to_owned();
     let thread = thread::spawn(move || {
         let (segments, new_segments) = mpsc::channel();
         let syncer = thread::spawn(move || sync_regularly(&new_segments));
-        let (mut buffer, mut total, mut active) = (vec![0; 1 << 20], 0, None);
-        while let Ok(length @ 1..) = stream.read(&mut buffer) {
+        let mut active = None;
+        pass_on(stream, followers, |bytes, total| {
             let segment = active.get_or_insert_with(|| {
                 let segment = Arc::new(tempfile::tempfile_in(&folder).unwrap());
                 segments.send(Arc::clone(&segment)).unwrap();
                 segment
             });
-            segment.write_all(&buffer[..length]).unwrap();
-            total += length;
-            if total % SEGMENT_BYTES < length {
+            segment.write_all(bytes).unwrap();
+            if total % SEGMENT_BYTES < bytes.len() {
                 active = None;
             }
-            followers
-                .iter_mut()
-                .for_each(|follower| follower.write_all(&buffer[..length]).unwrap());
-            for follower in &mut followers {
-                while read_acknowledgement(follower) < total {}
-            }
-            stream.write_all(&total.to_ne_bytes()).unwrap();
-        }
+        });
         drop(segments);
         thread_cpu_seconds() + syncer.join().unwrap()
     });
     (connection, thread)
+}
+
+/// Returns the CPU microseconds for a record of a load of [`crate::wide`]. Each of three leaders gets its records every
+/// 5 ms, and passes them on to two followers and a consumer. A replica writes once to each partition that has records.
+pub fn spread(partitions: usize, folder: &Path, per_second: usize, time: Duration) -> f64 {
+    let most = getrlimit(Resource::Nofile).maximum;
+    setrlimit(Resource::Nofile, Rlimit { current: most, maximum: most }).unwrap();
+    let start = |files: usize, followers: Vec<TcpStream>| {
+        let (connection, stream) = connected();
+        let files: Vec<File> = (0..files).map(|_| tempfile::tempfile_in(folder).unwrap()).collect();
+        let thread = thread::spawn(move || {
+            let mut in_turn = files.iter().cycle();
+            pass_on(stream, followers, |bytes, _| {
+                let batch_bytes = bytes.len().div_ceil(files.len().max(1)).max(RECORD_BYTES);
+                for (batch, mut file) in bytes.chunks(batch_bytes).zip(&mut in_turn) {
+                    file.write_all(batch).unwrap();
+                }
+            });
+            thread_cpu_seconds()
+        });
+        (connection, thread)
+    };
+    let (mut leaders, mut replicas) = (Vec::new(), Vec::new());
+    for files in [partitions / 3; 3] {
+        let [first, second, consumer] = [files, files, 0].map(|files| start(files, Vec::new()));
+        let (leader, thread) = start(files, vec![first.0, second.0, consumer.0]);
+        leaders.push(leader);
+        replicas.extend([first.1, second.1, thread]);
+    }
+    let (records, requests) = (per_second / 600, 200 * time.as_secs() as usize);
+    let (request, mut total) = (vec![7; records * RECORD_BYTES], 0);
+    at_pace(200, requests, || {
+        total += request.len();
+        leaders.iter_mut().for_each(|leader| leader.write_all(&request).unwrap());
+        leaders.iter_mut().for_each(|leader| while read_acknowledgement(leader) < total {});
+    });
+    drop(leaders);
+    let cpu_seconds: f64 = replicas.into_iter().map(|thread| thread.join().unwrap()).sum();
+    cpu_seconds * 1e6 / (3 * records * requests) as f64
+}
+
+fn connected() -> (TcpStream, TcpStream) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let connection = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+    let (stream, _) = listener.accept().unwrap();
+    connection.set_nodelay(true).and(stream.set_nodelay(true)).unwrap();
+    (connection, stream)
+}
+
+/// Stores what comes, and acknowledges it after the followers, until the connection ends. `store` also gets the number of
+/// bytes so far.
+fn pass_on(
+    mut stream: TcpStream,
+    mut followers: Vec<TcpStream>,
+    mut store: impl FnMut(&[u8], usize),
+) {
+    let (mut buffer, mut total) = (vec![0; 1 << 20], 0);
+    while let Ok(length @ 1..) = stream.read(&mut buffer) {
+        total += length;
+        store(&buffer[..length], total);
+        followers.iter_mut().for_each(|follower| follower.write_all(&buffer[..length]).unwrap());
+        for follower in &mut followers {
+            while read_acknowledgement(follower) < total {}
+        }
+        stream.write_all(&total.to_ne_bytes()).unwrap();
+    }
 }
 
 fn read_acknowledgement(stream: &mut TcpStream) -> usize {

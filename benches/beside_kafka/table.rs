@@ -30,7 +30,7 @@ impl Latency {
 }
 
 /// The figures of one measurement, with their names. Products are compared by the first.
-type Figures = Vec<(&'static str, f64)>;
+pub type Figures = Vec<(&'static str, f64)>;
 
 /// The measurements of each load, by product.
 #[derive(Default)]
@@ -67,7 +67,7 @@ impl Table {
         self.add(load, product, figures);
     }
 
-    fn add(&mut self, load: &'static str, product: &str, figures: Figures) {
+    pub fn add(&mut self, load: &'static str, product: &str, figures: Figures) {
         println!("  {product}, {load}: {}", line(&figures));
         self.0.entry(load).or_default().entry(product.to_owned()).or_default().push(figures);
     }

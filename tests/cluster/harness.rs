@@ -491,7 +491,7 @@ impl Cluster {
         self.pids().map(of).collect()
     }
 
-    fn pids(&self) -> impl Iterator<Item = u32> + '_ {
+    pub fn pids(&self) -> impl Iterator<Item = u32> + '_ {
         self.nodes.iter().filter_map(|node| node.process.as_ref()).map(|process| process.id())
     }
 
