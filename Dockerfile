@@ -6,7 +6,7 @@
 # ./scripts/docker-base-images.sh makes them from Debian's packages and the installed Rust toolchain.
 # The build image has the version that rust-toolchain.toml pins. That file stays outside (.dockerignore): with it, rustup
 # would download clippy and rustfmt, which a build does not need.
-ARG BUILD_IMAGE=rust:1.95-slim-bookworm
+ARG BUILD_IMAGE=rust:1.100-slim-bookworm
 ARG RUN_IMAGE=debian:bookworm-slim
 # `dist` is for images that are published: it optimises the whole program at once, on one core. `release` is built much
 # sooner, and docker-compose.yml asks for it.

@@ -13,7 +13,7 @@ x-broker: &broker
   build:
     context: .
     args:
-      BUILD_IMAGE: ${OTTLA_BUILD_IMAGE:-rust:1.95-slim-bookworm}
+      BUILD_IMAGE: ${OTTLA_BUILD_IMAGE:-rust:1.100-slim-bookworm}
       RUN_IMAGE: ${OTTLA_RUN_IMAGE:-debian:bookworm-slim}
       PROFILE: release # soon there; without this the image is built as for publishing
   restart: "no"

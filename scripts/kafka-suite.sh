@@ -9,7 +9,7 @@
 #   --keep                                       leaves the brokers' folders, and says where
 #
 # OTTLA names a binary to test instead of building one. OTTLA_KAFKA_CLUSTERS (default 2) says how many clusters run side
-# by side. Needs a JDK (17 or later) and Maven, which fetches Kafka's tests; without them it says so, and ends with 99.
+# by side. Needs a JDK (25 or later) and Maven, which fetches Kafka's tests; without them it says so, and ends with 99.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -34,7 +34,7 @@ if is_outdated "$suite/built" tests/kafka/src "$jars/fetched.xml"; then
   rm -rf "$suite/classes"
   mkdir "$suite/classes"
   cp -r tests/kafka/src/main/resources/. "$suite/classes"
-  find tests/kafka/src -name '*.java' -exec javac --release 17 -proc:none -nowarn -d "$suite/classes" -cp "$suite/jars/*" {} +
+  find tests/kafka/src -name '*.java' -exec javac --release 25 -proc:none -nowarn -d "$suite/classes" -cp "$suite/jars/*" {} +
   touch "$suite/built"
 fi
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the checks and tests of the project, in three sizes.
 #
-# Needs: a Rust toolchain, a C compiler, make and Python 3. The clients' libraries and some tools are fetched into target/.
+# Needs: a Rust toolchain, a C compiler, make and Python 3.14. The clients' libraries and some tools are fetched into target/.
 # System packages (kcat, chromium, tmux, bubblewrap and what goes into the image) are installed only with
 # INSTALL_SYSTEM_PACKAGES=1, which .ci/run sets; a JDK, Maven, Go, Node.js and a Docker engine never are. What lacks something
 # says so in one line, and is skipped.

@@ -4,7 +4,7 @@
 #   need_package NAME WHAT [PACKAGE]    true if the program NAME is there, or Debian's package (of that name) could be installed;
 #                                       otherwise says that WHAT is skipped, and how to get the program
 #   fetch NAME [PACKAGE [VERSION]]      true if the program is there, or micromamba could fetch conda-forge's package into target/
-#   need_java WHAT [PROGRAM...]         ends the script with 99 unless a JDK (17 or later), Maven and these programs are there
+#   need_java WHAT [PROGRAM...]         ends the script with 99 unless a JDK (25 or later), Maven and these programs are there
 need_package() {
   local name=$1 what=$2 package=${3:-$1}
   local how="install it (apt-get install $package)"
@@ -38,6 +38,6 @@ need_java() {
   for program in java javac mvn python3 "${@:2}"; do
     command -v "$program" >/dev/null || { echo "skipped: $1: no $program on this machine"; exit 99; }
   done
-  [ "$(javac -version 2>&1 | sed 's/^javac \([0-9]*\).*/\1/')" -ge 17 ] ||
-    { echo "skipped: $1: the JDK on this machine is older than 17"; exit 99; }
+  [ "$(javac -version 2>&1 | sed 's/^javac \([0-9]*\).*/\1/')" -ge 25 ] ||
+    { echo "skipped: $1: the JDK on this machine is older than 25"; exit 99; }
 }

@@ -19,6 +19,8 @@ jobs:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with: { python-version-file: .python-version }
       - if: github.ref_type == 'tag'
         run: ./scripts/package.sh --tag "$GITHUB_REF_NAME"
 
@@ -28,6 +30,14 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with: { python-version-file: .python-version }
+      - uses: actions/setup-java@v4
+        with: { distribution: temurin, java-version: 25 }
+      - uses: actions/setup-go@v5
+        with: { go-version-file: tests/queues/go/go.mod }
+      - uses: actions/setup-node@v4
+        with: { node-version: 26 }
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: ./.ci/run
 
@@ -43,6 +53,8 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with: { python-version-file: .python-version }
       - uses: azure/setup-helm@v4
       - run: |
           sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
@@ -62,6 +74,8 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with: { python-version-file: .python-version }
       # The linker signs the binary for arm64 as macOS requires. It is not notarised.
       - run: ./scripts/package.sh tar wheel npm --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - run: >-
@@ -120,9 +134,9 @@ jobs:
           gh release upload "$GITHUB_REF_NAME" --clobber target/packages/*
       - uses: pypa/gh-action-pypi-publish@release/v1
         with: { packages-dir: wheels, skip-existing: true }
-      # Trusted publishing needs npm 11.5.1, which Node.js 24 brings.
+      # Trusted publishing needs npm 11.5.1 or later.
       - uses: actions/setup-node@v4
-        with: { node-version: 24, check-latest: true }
+        with: { node-version: 26, check-latest: true }
       # The platforms first: the package that people name depends on them.
       - name: Publish for npm
         run: |

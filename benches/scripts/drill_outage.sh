@@ -3,7 +3,7 @@
 # Three controllers and three brokers. Each library has an idempotent producer for each partition of two topics, with two and
 # three replicas, a transactional producer, and a group that commits. Prints the errors and the longest pause of each. Fails at
 # an error or a long pause, and if a record or a committed offset is lost, duplicated or taken back.
-# Needs Linux with user namespaces, iproute2, nftables, a JDK (17 or later) and Maven, which fetches Kafka's client.
+# Needs Linux with user namespaces, iproute2, nftables, a JDK (25 or later) and Maven, which fetches Kafka's client.
 #
 #   ./scripts/bench.sh drill_outage [--seconds 300] [--max-pause-seconds 3] [--kill] [--cut]
 #

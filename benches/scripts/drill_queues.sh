@@ -5,7 +5,7 @@
 # or if what a dead worker held does not come again within the lock's time. Needs Go.
 #
 #   ./scripts/bench.sh drill_queues [-records 1000000] [-seconds 150] [-seed N]
-#   ./scripts/bench.sh drill_queues -on kafka      the same with Kafka 4.4; needs a JDK (17 or later) and Maven, which fetches it
+#   ./scripts/bench.sh drill_queues -on kafka      the same with Kafka 4.4; needs a JDK (25 or later) and Maven, which fetches it
 use_queues
 [[ $* != *kafka* ]] || use_kafka
 KAFKA_JARS=${jars:-} exec "$queues" drill "$@"

@@ -4,7 +4,7 @@
 # load, while its instances are added, stopped and killed, and its coordinator's broker is killed. Prints how many tasks moved
 # at each step, beside the fewest that balance the group. Fails if a result is wrong, missing or there twice, if a task has two
 # owners, or if Ottla moves more tasks than it may (tests/java/src/StreamsDrill.java).
-# Needs a JDK (17 or later) and Maven, which fetches Kafka.
+# Needs a JDK (25 or later) and Maven, which fetches Kafka.
 #
 #   ./scripts/bench.sh drill_streams [-rounds 2] [-rate 200] [-transaction-ms 10000] [-seed N]
 #   ./scripts/bench.sh drill_streams -on kafka      the same with Kafka 4.4

@@ -2,7 +2,7 @@
 # Kafka's command-line tools beside Ottla's.
 # Runs the command lines of Kafka's documentation, and the usual mistakes, with Kafka's tools and with Ottla's beside
 # each other, against one cluster of `ottla dev`, and tells where they differ (tests/beside_kafka).
-# Needs a JDK (17 or later) and Maven, which fetches Kafka's tools.
+# Needs a JDK (25 or later) and Maven, which fetches Kafka's tools.
 #
 #   ./scripts/bench.sh kafka_tools                  all lines
 #   ./scripts/bench.sh kafka_tools --show topics    those with this word, with what both print

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154 # scripts/bench.sh sources this
 # A share group on Ottla and on Kafka 4.4. Three brokers each, one after the other on the same machine:
 # 1, 10 and 100 workers of franz-go accept a backlog of records of 100 bytes, in 12 partitions with three replicas.
-# Needs Linux, Go, a JDK (17 or later) and Maven, which fetches Kafka.
+# Needs Linux, Go, a JDK (25 or later) and Maven, which fetches Kafka.
 #
 #   ./scripts/bench.sh queues [-records 5000000] [-seconds 12] [-warm-up 90] [-on ottla,kafka] [-workers 1,10,100]
 #

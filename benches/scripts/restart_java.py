@@ -2,7 +2,7 @@
 
 The nodes are brokers and controllers. Prints the longest time between two acknowledgements of one partition around each
 restart, and whether every record is there once. `restart` does the same with librdkafka.
-Needs a JDK (17 or later) and Maven, which fetches Kafka's client.
+Needs a JDK (25 or later) and Maven, which fetches Kafka's client.
 
     ./scripts/bench.sh restart_java [ROUNDS]     how often each node is restarted (default 5)
 """

@@ -2,7 +2,7 @@
 # Ottla's first start on a disk of Kafka 4.4. Beside it, MirrorMaker 2 copies the same topic from Kafka to Ottla.
 # The segments are sparse files, which take 0.4 % of their size on the disk. The mirror writes real bytes, so it
 # copies only MIRRORED gigabytes (0: none), and its time for all is worked out from its rate.
-# Needs Linux, a JDK (17 or later) and Maven, which fetches Kafka.
+# Needs Linux, a JDK (25 or later) and Maven, which fetches Kafka.
 #
 #   ./scripts/bench.sh takeover [GIGABYTES [MIRRORED]]     default: 100 and 2
 size=${1:-100} mirrored=${2:-2}

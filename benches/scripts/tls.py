@@ -2,7 +2,7 @@
 
 Measures how much goes through, and how much CPU time that costs the broker. Then it measures how long a producer waits for its
 acknowledgements while others fail to authenticate at Ottla, 1,000 times a second.
-Needs Linux, openssl, a JDK (17 or later) and Maven, which fetches Kafka.
+Needs Linux, openssl, a JDK (25 or later) and Maven, which fetches Kafka.
 
     ./scripts/bench.sh tls [MEGABYTES]     for each figure (default 1000)
 """

@@ -1,7 +1,7 @@
 """Transactions of Java producers on Ottla and on Kafka 4.4.
 
 Three brokers each, one after the other on the same machine. A transaction has 100 records of 1 KiB over 10 partitions with three
-replicas. There is one producer, then 50. Needs a JDK (17 or later) and Maven, which fetches Kafka.
+replicas. There is one producer, then 50. Needs a JDK (25 or later) and Maven, which fetches Kafka.
 
     ./scripts/bench.sh transactions_java [SECONDS]     for each figure (default 20)
 """

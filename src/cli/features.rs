@@ -120,9 +120,9 @@ pub(super) async fn run(args: FeaturesArgs) -> anyhow::Result<ExitCode> {
         failure.code().map(|_| kafka_name::words_of(&failure)).ok_or(failure)
     });
     let why = failure.transpose()?;
-    print(&change.report(&levels, why.as_deref()))?;
+    let code = print(&change.report(&levels, why.as_deref()))?;
     match why {
-        None => Ok(ExitCode::SUCCESS),
+        None => Ok(code),
         Some(_) => bail!("{0} out of {0} operation(s) failed.", levels.len()),
     }
 }

@@ -79,7 +79,8 @@ mod tests {
     fn every_command_has_a_man_page_with_options_and_examples() {
         let directory = tempfile::tempdir().unwrap();
         let out = directory.path().join("man1");
-        run(&ManArgs { command: None, out: Some(out.clone()) }, Cli::command()).unwrap();
+        let code = run(&ManArgs { command: None, out: Some(out.clone()) }, Cli::command());
+        assert_eq!(code.unwrap(), ExitCode::SUCCESS);
         for command in Cli::command().get_subcommands() {
             let name = command.get_name();
             let page = std::fs::read_to_string(out.join(format!("ottla-{name}.1"))).unwrap();

@@ -125,6 +125,7 @@
 //!
 //! `ottla storage new-cluster` gives a copied cluster an id of its own. Nodes of different clusters refuse each other.
 //! The copy's first controller writes the new id into the metadata.
+#![allow(clippy::result_large_err, reason = "openraft's traits prescribe its errors")]
 
 pub mod admission;
 mod beat;

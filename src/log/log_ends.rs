@@ -95,7 +95,7 @@ pub(crate) struct NotedEnd {
 
 /// Returns the last entry of each log. An entry's stamp may be one behind the marker's.
 pub(crate) fn noted(content: &[u8], last_stamp: i64) -> BTreeMap<TopicIdPartition, NotedEnd> {
-    let entries = content.chunks_exact(ENTRY_BYTES).filter_map(|entry| {
+    let entries = content.as_chunks::<ENTRY_BYTES>().0.iter().filter_map(|entry| {
         let (stamp, entry) = entry.split_first_chunk()?;
         let (topic_id, entry) = entry.split_first_chunk()?;
         let (partition, entry) = entry.split_first_chunk()?;

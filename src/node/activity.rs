@@ -177,7 +177,7 @@ pub struct Sampler {
 impl Sampler {
     /// Runs until the node stops.
     pub async fn run(self) {
-        for taken in 0_u64.. {
+        for taken in 0..=u64::MAX {
             let counted = self.replicas.traffic().counted();
             self.activity.note_traffic(&counted, self.clock.monotonic(), self.clock.wall());
             if taken % MINUTE == 1 {

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use parking_lot::Mutex;
-use rand::rngs::{OsRng, StdRng};
-use rand::{RngCore, SeedableRng, TryRngCore};
+use rand::rngs::{StdRng, SysRng};
+use rand::{Rng, SeedableRng, TryRng};
 use uuid::Uuid;
 
 /// A source of random numbers.
@@ -72,7 +72,7 @@ impl Random for SystemRandom {
 
     /// The state of the thread's generator is cloned with the memory. The kernel reseeds its own.
     fn unique_bits(&self) -> u64 {
-        OsRng.try_next_u64().unwrap_or_else(|_| self.bits())
+        SysRng.try_next_u64().unwrap_or_else(|_| self.bits())
     }
 }
 

@@ -6,7 +6,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use parking_lot::{RwLock, RwLockReadGuard};
+use parking_lot::{RecursiveRwLock, RecursiveRwLockReadGuard};
 use tokio::sync::Notify;
 
 /// Every sender is gone: the value will not change any more.
@@ -16,7 +16,7 @@ pub struct Closed;
 
 #[derive(Debug)]
 struct Shared<T> {
-    state: RwLock<State<T>>,
+    state: RecursiveRwLock<State<T>>,
     changed: Notify,
     senders: AtomicUsize,
 }
@@ -41,7 +41,7 @@ pub struct Receiver<T> {
 
 /// A view of the value, which does not change while this is held. Not to be held across an await.
 #[derive(Debug)]
-pub struct Ref<'a, T>(RwLockReadGuard<'a, State<T>>);
+pub struct Ref<'a, T>(RecursiveRwLockReadGuard<'a, State<T>>);
 
 impl<T> Deref for Ref<'_, T> {
     type Target = T;
@@ -61,7 +61,7 @@ pub fn channel<T>(value: T) -> (Sender<T>, Receiver<T>) {
 impl<T> Sender<T> {
     /// Makes a value that nobody watches yet.
     pub fn new(value: T) -> Self {
-        let state = RwLock::new(State { value, version: 0, closed: false });
+        let state = RecursiveRwLock::new(State { value, version: 0, closed: false });
         Self(Arc::new(Shared { state, changed: Notify::new(), senders: AtomicUsize::new(1) }))
     }
 
@@ -93,12 +93,12 @@ impl<T> Sender<T> {
     }
 
     pub fn borrow(&self) -> Ref<'_, T> {
-        Ref(self.0.state.read_recursive())
+        Ref(self.0.state.read())
     }
 
     /// Makes a receiver that has seen the present value.
     pub fn subscribe(&self) -> Receiver<T> {
-        let seen = self.0.state.read_recursive().version;
+        let seen = self.0.state.read().version;
         Receiver { shared: Arc::clone(&self.0), seen }
     }
 }
@@ -128,12 +128,12 @@ impl<T> Clone for Receiver<T> {
 impl<T> Receiver<T> {
     /// Returns the value without marking it as seen.
     pub fn borrow(&self) -> Ref<'_, T> {
-        Ref(self.shared.state.read_recursive())
+        Ref(self.shared.state.read())
     }
 
     /// Returns the value and marks it as seen.
     pub fn borrow_and_update(&mut self) -> Ref<'_, T> {
-        let state = self.shared.state.read_recursive();
+        let state = self.shared.state.read();
         self.seen = state.version;
         Ref(state)
     }
@@ -143,7 +143,7 @@ impl<T> Receiver<T> {
     /// # Errors
     /// Every sender is gone, even if the last value was not seen.
     pub fn has_changed(&self) -> Result<bool, Closed> {
-        let state = self.shared.state.read_recursive();
+        let state = self.shared.state.read();
         if state.closed { Err(Closed) } else { Ok(state.version != self.seen) }
     }
 
@@ -157,7 +157,7 @@ impl<T> Receiver<T> {
             // Registered before the value is read, so that no change falls between.
             let changed = self.shared.changed.notified();
             {
-                let state = self.shared.state.read_recursive();
+                let state = self.shared.state.read();
                 if state.version != self.seen {
                     self.seen = state.version;
                     return Ok(());
@@ -184,7 +184,7 @@ impl<T> Receiver<T> {
         loop {
             let changed = self.shared.changed.notified();
             {
-                let state = self.shared.state.read_recursive();
+                let state = self.shared.state.read();
                 self.seen = state.version;
                 if is_wanted(&state.value) {
                     return Ok(Ref(state));

@@ -10,7 +10,7 @@ if docker compose version >/dev/null 2>&1; then compose=(docker compose); else c
 "${compose[@]}" version >/dev/null 2>&1 || { echo "skipped: neither docker compose nor docker-compose is here"; exit 99; }
 
 have() { docker image inspect "$@" >/dev/null 2>&1; }
-registry_images="rust:1.95-slim-bookworm debian:bookworm-slim"
+registry_images="rust:1.100-slim-bookworm debian:bookworm-slim"
 # shellcheck disable=SC2086
 if ! have $registry_images && { have ottla-base-build:local ottla-base-run:local ||
    ! timeout 30 docker pull -q debian:bookworm-slim >/dev/null 2>&1; }; then

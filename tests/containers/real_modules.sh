@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The Kafka modules of Testcontainers for Java, Python and Node themselves start the image, against a stand-in for the
-# engine (engine_api.py). It is no part of test.sh: it needs a JDK (17 or later), Maven and npm, which fetch the modules.
+# engine (engine_api.py). It is no part of test.sh: it needs a JDK (25 or later), Maven and npm, which fetch the modules.
 # OTTLA names a binary to test instead of building one.
 #
 #   tests/containers/real_modules.sh [java] [python] [node]

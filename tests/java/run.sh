@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Programs as the documentation of Kafka's Java libraries writes them, against three brokers of `ottla dev`.
-# Needs a JDK (17 or later) and Maven, which fetches the libraries; without them it says so, and ends with 99.
+# Needs a JDK (25 or later) and Maven, which fetches the libraries; without them it says so, and ends with 99.
 # OTTLA names a binary to test instead of building one; arguments name the programs to run.
 #
 # `definitions` names a comparison of Ottla's messages with Kafka's.
@@ -18,7 +18,7 @@ build() {
   use_jars "$1/pom.xml" "$built/jars" generate-resources || { echo "skipped: java: Maven cannot fetch the libraries of $1/pom.xml"; exit 99; }
   if is_outdated "$built/compiled" "$1/src" tests/java/src "$jars/fetched.xml"; then
     rm -rf "$built/classes"
-    javac --release 17 -proc:none -parameters -d "$built/classes" -cp "$built/jars/*" -sourcepath tests/java/src "$1"/src/*.java
+    javac --release 25 -proc:none -parameters -d "$built/classes" -cp "$built/jars/*" -sourcepath tests/java/src "$1"/src/*.java
     touch "$built/compiled"
   fi
 }

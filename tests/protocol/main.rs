@@ -23,7 +23,7 @@ mod oracle;
 mod streams;
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 /// Random numbers below a bound, the same for the same seed.
 pub fn draw(seed: u64) -> impl FnMut(u32) -> u32 {

@@ -211,7 +211,7 @@ def killed_at_each_step(what: str, folder: Path) -> None:
     if what == "move-up":
         takeover(cluster, "--finish")
     command = {"finish": ["takeover", "--finish"], "to-kafka": ["storage", "to-kafka"]}.get(what)
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", CACHE / "kill_at.so", HERE / "kill_at.c", "-ldl"], check=True)
+    subprocess.run(["cc", "-std=c23", "-shared", "-fPIC", "-o", CACHE / "kill_at.so", HERE / "kill_at.c", "-ldl"], check=True)
     subprocess.run(["cp", "-a", disk, folder / "before"], check=True)
 
     def run(**variables) -> None:

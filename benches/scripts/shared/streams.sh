@@ -19,7 +19,7 @@ run_streams() {
   done
   use_kafka
   work=$(mktemp -d)
-  javac --release 17 -proc:none -d "$work/classes" -cp "$jars/*" -sourcepath tests/java/src "tests/java/src/$class.java"
+  javac --release 25 -proc:none -d "$work/classes" -cp "$jars/*" -sourcepath tests/java/src "tests/java/src/$class.java"
   # Without it the JVMs would log as the jars of Kafka's tests say.
   cat >"$work/log4j2.properties" <<'END'
 rootLogger.level = ${env:LOG_LEVEL:-warn}

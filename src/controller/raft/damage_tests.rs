@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use openraft::RaftLogReader;
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::raft::entry::{self, encode};
 use crate::raft::log_store::LogStore;

@@ -59,7 +59,7 @@ impl SchemaBody {
             rule_set: content.rule_set.clone(),
             schema: Some(formatted(registry, found, params.text("format"))?),
             max_id: None,
-            deleted: Some(true).filter(|_| found.deleted && params.accepts_new_members),
+            deleted: (found.deleted && params.accepts_new_members).then_some(true),
         })
     }
 

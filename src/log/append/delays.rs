@@ -53,6 +53,6 @@ impl Log {
     fn may_warn(&self, next_ms: &AtomicU64, interval: Duration) -> bool {
         let now = self.shared.clock.monotonic();
         let later = |next_ms| (now.millis() >= next_ms).then(|| now.plus(interval).millis());
-        next_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, later).is_ok()
+        next_ms.try_update(Ordering::Relaxed, Ordering::Relaxed, later).is_ok()
     }
 }

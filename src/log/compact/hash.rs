@@ -10,14 +10,11 @@ pub fn hash(key: [u64; 2], bytes: &[u8]) -> [u64; 2] {
         key[0] ^ 0x6c79_6765_6e65_7261,
         key[1] ^ 0x7465_6462_7974_6573,
     ];
-    let mut words = bytes.chunks_exact(8);
-    for word in &mut words {
-        let mut whole = [0; 8];
-        whole.copy_from_slice(word);
-        absorb(&mut state, u64::from_le_bytes(whole));
+    let (words, rest) = bytes.as_chunks();
+    for word in words {
+        absorb(&mut state, u64::from_le_bytes(*word));
     }
     let mut last = [0; 8];
-    let rest = words.remainder();
     last[..rest.len()].copy_from_slice(rest);
     absorb(&mut state, u64::from_le_bytes(last) | (bytes.len() as u64) << 56);
     state[2] ^= 0xee;

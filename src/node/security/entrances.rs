@@ -82,8 +82,8 @@ impl Entrances {
         parts: EntranceParts,
     ) -> Result<Arc<Entrances>, EntranceError> {
         let mut secret = [0; 32];
-        for part in secret.chunks_exact_mut(8) {
-            part.copy_from_slice(&parts.random.bits().to_be_bytes());
+        for part in secret.as_chunks_mut().0 {
+            *part = parts.random.bits().to_be_bytes();
         }
         let delegation = config.tokens.clone().map(|tokens| Arc::new(Delegation::new(tokens)));
         let entrances = Entrances { parts, delegation, secret, open: Mutex::default() };

@@ -1,6 +1,6 @@
 //! One replica on this node: its log, its role and its waiters.
 //!
-//! - `roles`: becoming leader, follower or neither
+//! - `roles`: becoming leader, follower or neither; `role_lock`: the lock under which that happens
 //! - `produce`: appends as leader, and acknowledges
 //! - `read`: decides what consumers and followers may read, and finds offsets; `records`: reads it
 //! - `compare`: finds out if a fetcher's log has diverged
@@ -29,6 +29,7 @@ mod produce;
 mod read;
 mod records;
 mod remote;
+mod role_lock;
 mod roles;
 mod switch;
 mod transactions;
@@ -39,7 +40,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::context::NodeContext;
@@ -69,6 +70,7 @@ pub use read::{
 pub(super) use read::{Lookup, Reader};
 pub(super) use records::ReadLimits;
 pub use remote::FollowedLog;
+use role_lock::RoleLock;
 pub(super) use roles::Registration;
 pub(super) use switch::SwitchError;
 
@@ -103,7 +105,7 @@ pub struct Partition {
     is_doubtful: AtomicBool,
     /// See [`Partition::is_source_of_repair`].
     last_repair_read: Mutex<Option<Monotonic>>,
-    role: RwLock<Standing>,
+    role: RoleLock<Standing>,
     /// Held while the log is cut or the role changes. A replica that becomes leader waits for a cut
     /// under way, and is not cut afterwards.
     changing: tokio::sync::Mutex<()>,
@@ -205,7 +207,7 @@ impl Partition {
             is_follower_throttled: AtomicBool::new(throttled.follower.has(index)),
             is_balanced: AtomicBool::new(throttled.balanced.has(index)),
             in_isr: AtomicBool::new(false),
-            role: RwLock::new(Standing {
+            role: RoleLock::new(Standing {
                 partition_epoch: PartitionEpoch(-1),
                 leader_epoch: LeaderEpoch::NONE,
                 leader: None,

@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use parking_lot::RwLockReadGuard;
+use parking_lot::RecursiveRwLockReadGuard;
 use smallvec::smallvec;
 
 use super::{Partition, Phase, Standing};
@@ -265,7 +265,7 @@ impl Partition {
     /// the leader epoch cannot end in between.
     fn append_led(
         &self,
-        standing: RwLockReadGuard<'_, Standing>,
+        standing: RecursiveRwLockReadGuard<'_, Standing>,
         fit: Round<Prepared>,
     ) -> Round<Result<AppendInfo, AppendError>> {
         let Ok(state) = standing.leading() else { return Round::new() };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use parking_lot::RwLockReadGuard;
+use parking_lot::RecursiveRwLockReadGuard;
 
 use super::records::{Batches, ReadLimits, Records};
 use super::{Comparisons, Partition, Role, Standing};
@@ -539,7 +539,7 @@ impl Partition {
     fn check_epoch(
         &self,
         current: LeaderEpoch,
-    ) -> Result<RwLockReadGuard<'_, Standing>, ErrorCode> {
+    ) -> Result<RecursiveRwLockReadGuard<'_, Standing>, ErrorCode> {
         let standing = self.role.read();
         if !matches!(standing.role, Role::Offline) {
             check_leader_epoch(current, standing.leader_epoch)?;

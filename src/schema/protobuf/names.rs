@@ -18,7 +18,7 @@ pub(super) fn fault(file: &FileDescriptorProto, error: &DescriptorError) -> Inva
 fn name_at(file: &FileDescriptorProto, path: &[i32]) -> String {
     let mut names: Vec<&str> = Vec::new();
     let mut within: Option<&DescriptorProto> = None;
-    for step in path.chunks_exact(2) {
+    for step in path.as_chunks::<2>().0 {
         let Ok(index) = usize::try_from(step[1]) else { break };
         let (name, message) = match (within, step[0]) {
             (None, 4) => (None, file.message_type.get(index)),

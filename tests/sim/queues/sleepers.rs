@@ -78,7 +78,7 @@ impl Waker {
             return self.alter(partition, change, None).await;
         }
         let ahead_ms = i64::try_from(self.random.below(4_000)).unwrap_or(0) - 1_000;
-        let after_ms = Some(ahead_ms).filter(|_| self.random.below(2) == 0);
+        let after_ms = (self.random.below(2) == 0).then_some(ahead_ms);
         let mut offsets = self.list(partition, after_ms, 4).await?;
         if self.random.below(3) == 0 {
             // The newest records are in flight, wait for their keys, or have not been taken up.

@@ -97,7 +97,7 @@ fn accept_assignment(
             draft.reply(sync, GroupResponse::Sync(response));
         }
     }
-    let until = Some(sync_until).filter(|_| !group.unsynced.is_empty());
+    let until = (!group.unsynced.is_empty()).then_some(sync_until);
     group.enter(Phase::Stable { until }, now);
     record(draft, id, group);
     if let Some(rebalance) = group.finish_rebalance(id, now) {

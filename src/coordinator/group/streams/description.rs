@@ -102,7 +102,7 @@ fn store(
     let is_too_large = size_bytes > room;
     edit.group.soft.description = DescriptionState { is_too_large, ..DescriptionState::default() };
     // A description of the application's former processors is worse than none.
-    let description = Some(encoded).filter(|_| !is_too_large);
+    let description = (!is_too_large).then_some(encoded);
     if description != edit.group.description {
         let value =
             StreamsGroupTopologyValue { epoch, subtopologies: topology.to_stored(), description };

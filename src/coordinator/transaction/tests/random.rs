@@ -2,7 +2,7 @@
 //! true, and the log alone must give the same state.
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::*;
 

@@ -5,7 +5,7 @@ use super::judge::{judge, judge_whatever};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 /// The kind of damage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 module ottla/clients
 
-go 1.26.0
+go 1.27
 
 require github.com/segmentio/kafka-go v0.4.19
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use ottla_types::{Offset, ProducerId};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::checker::check;
 use crate::checker::history::{

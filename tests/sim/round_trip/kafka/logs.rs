@@ -122,7 +122,8 @@ fn load(
 /// Returns the offsets of the markers in a transaction index, from `start` on.
 fn markers(index: &[u8], start: i64) -> Vec<i64> {
     // An entry has a version, a producer, the first offset, the marker's, and the last stable one.
-    let offsets = index.chunks_exact(34).filter_map(|entry| entry[18..26].try_into().ok());
+    let offsets =
+        index.as_chunks::<34>().0.iter().filter_map(|entry| entry[18..26].try_into().ok());
     offsets.map(i64::from_be_bytes).filter(|offset| *offset >= start).collect()
 }
 
