@@ -1,4 +1,4 @@
-//! Checks versions that the oracle does not know against bytes written out from the specification,
+//! Checks the newest versions against bytes written out from the specification,
 //! and the header that the oracle builds in another way.
 
 use bytes::Bytes;

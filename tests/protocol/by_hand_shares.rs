@@ -1,4 +1,4 @@
-//! Checks the versions of share groups' APIs that the oracle does not know against bytes written out
+//! Checks the newest versions of share groups' APIs against bytes written out
 //! from the specification.
 
 use bytes::Bytes;

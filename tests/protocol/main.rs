@@ -2,7 +2,7 @@
 //! hand, and against hostile input.
 //!
 //! - `oracle`: every message and version, both ways, against `kafka-protocol`
-//! - `by_hand`: versions that the oracle does not know; `by_hand_shares`: those of share groups
+//! - `by_hand`: the newest versions; `by_hand_shares`: those of share groups
 //! - `streams`: the APIs of streams groups, which it does not know either, against Kafka's bytes
 //! - `captured`: requests of real clients
 //! - `fuzzed`: the targets of the fuzzer, on its corpus

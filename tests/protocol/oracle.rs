@@ -87,24 +87,6 @@ fn check_default<Ours: Message, Theirs: Encodable + Default>(version: i16) {
     assert_eq!(writer.into_bytes(), bytes, "{} version {version}", std::any::type_name::<Ours>());
 }
 
-/// Versions of ours that the oracle has no schema for; `by_hand` and `by_hand_shares` have them.
-const UNKNOWN_TO_THE_ORACLE: &[(&str, i16)] = &[
-    ("AddRaftVoter", 1),
-    ("ApiVersions", 5),
-    ("DeleteGroups", 3),
-    ("DescribeLogDirs", 5),
-    ("DescribeShareGroupOffsets", 1),
-    ("ListOffsets", 11),
-    ("OffsetCommit", 10),
-    ("OffsetFetch", 10),
-    ("ReadShareGroupStateSummary", 1),
-    ("ShareAcknowledge", 2),
-    ("ShareFetch", 2),
-    ("TxnOffsetCommit", 6),
-    ("WriteShareGroupState", 1),
-    ("WriteTxnMarkers", 2),
-];
-
 macro_rules! against_the_oracle {
     ($($api:ident: $request:ident => $response:ident, $versions:expr;)*) => {
         $(#[test]
@@ -115,12 +97,7 @@ macro_rules! against_the_oracle {
             assert_eq!(OurRequest::VERSIONS, $versions, "{name}");
             for version in $versions {
                 let known = <theirs::$request as TheirMessage>::VERSIONS;
-                if UNKNOWN_TO_THE_ORACLE.contains(&(name, version)) {
-                    assert!(version > known.max, "the oracle knows {name} {version} by now");
-                    continue;
-                }
-                let about = "neither known to the oracle nor checked by hand";
-                assert!((known.min..=known.max).contains(&version), "{name} {version} is {about}");
+                assert!((known.min..=known.max).contains(&version), "the oracle lacks {name} {version}");
                 check::<OurRequest, theirs::$request>(version);
                 check::<OurResponse, theirs::$response>(version);
                 let latest = known.max.min(*($versions).end());

@@ -74,20 +74,22 @@ def exports(file: Path, path: str) -> Iterator[tuple[str, list[Path]]]:
             yield f"{path}::{name}", [file, *folder.rglob("*.rs")]
 
 
-def library() -> Path:
-    """Today's library, as the tests have built it."""
+def libraries() -> list[Path]:
+    """Today's library and its dependencies, as the tests have built them."""
     command = ["cargo", "test", "--locked", "--quiet", "--no-run", "--test", "protocol", "--message-format", "json"]
     built = map(json.loads, subprocess.check_output(command, cwd=ROOT).splitlines())
-    files = (Path(file) for message in built for file in message.get("filenames", []))
-    return next(file for file in files if file.match("libottla-*.rlib"))
+    return [Path(file) for message in built for file in message.get("filenames", [])]
 
 
 def resolve(paths: Iterable[str], folder: Path) -> bool:
     """False if today's library lacks one of the paths. rustc names it."""
-    program, today = folder / "program.rs", library()
+    program, built = folder / "program.rs", libraries()
+    # Cargo gives each crate a folder of its own, and keeps the metadata beside the library.
+    today = next(file for file in built if file.match("libottla-*.rlib")).with_suffix(".rmeta")
+    folders = {f"-Ldependency={file.parent}" for file in built}
     program.write_text("".join(f"use {path} as _;\n" for path in paths))
     rustc = ["rustc", "--edition=2024", "--crate-type=lib", "--emit=metadata", "--allow=unused_imports", f"--out-dir={folder}"]
-    return subprocess.call([*rustc, f"--extern=ottla={today}", f"-L{today.parent}", program], cwd=ROOT) == 0
+    return subprocess.call([*rustc, f"--extern=ottla={today}", *folders, program], cwd=ROOT) == 0
 
 
 def main() -> int:

@@ -43,6 +43,8 @@ manifest = re.sub(r'\[\[bench\]\]\n(?:[a-z].*\n)+', "", manifest)
 profile = re.compile(r'^\[profile\.dev.*\n(?:(?!\[).*\n)*', re.MULTILINE)
 todays = "".join(profile.findall(Path("Cargo.toml").read_text()))
 manifest = profile.sub("", manifest) + "\n" + todays
+# A newer compiler finds more than that release knew of.
+manifest = manifest.replace('unused_must_use = "deny"', 'unused_must_use = "allow"\ndeprecated = "allow"')
 manifest = manifest.replace('name = "ottla"', 'name = "ottla-released"', 1)
 manifest = re.sub('^version = .*', f'version = "{release}"', manifest, count=1, flags=re.MULTILINE)
 manifest = manifest.replace('default-run = "ottla"', "autobenches = false")

@@ -62,6 +62,8 @@ function balance(request, response) {
   const node = new URL(nodes[turn % nodes.length]);
   const headers = { ...request.headers, host: node.host };
   const forwarded = http.request(node, { method: request.method, path: request.url, headers, agent: false }, (answer) => {
+    // The browser has moved on, and `pipeline` would throw.
+    if (response.destroyed) return answer.destroy();
     response.writeHead(answer.statusCode, answer.headers);
     pipeline(answer, response, () => {});
   });
