@@ -12,14 +12,18 @@ import https from 'node:https';
 import { json, text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream';
 import Provider from 'oidc-provider';
+import { createMemoryAdapter } from 'oidc-provider/lib/adapters/memory_adapter.js';
 
 const [pem, providerPort, balancerPort, ...nodes] = process.argv.slice(2);
 const tls = { key: readFileSync(pem), cert: readFileSync(pem) };
 let test = {};
+// Sessions outlive a new key.
+const adapter = createMemoryAdapter();
 
 function newProvider() {
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
   const provider = new Provider(`https://127.0.0.1:${providerPort}`, {
+    adapter,
     clients: [{ client_id: 'console', client_secret: 'se:cret +%', redirect_uris: [`https://localhost:${balancerPort}/`] }],
     jwks: { keys: [{ ...privateKey.export({ format: 'jwk' }), kid: randomUUID() }] },
     pkce: { required: () => true },
