@@ -37,7 +37,13 @@ install "${programs[@]}" usr/bin
 install -D "$binary" usr/local/bin/ottla
 # ldd complains of a static binary.
 mapfile -t libraries < <(ldd "$binary" "${programs[@]}" 2>/dev/null | sed -nE 's#^\s.*(=> |\s|^)(/\S+) \(0x.*#\2#p; s#^\s(/\S+) \(0x.*#\1#p' | sort -u)
-for library in "${libraries[@]}"; do install -D "$library" "./$library"; done
+for library in "${libraries[@]}"; do
+  case $library in
+    /lib* | /usr/lib*) install -D "$library" "./$library" ;;
+    # Such as a newer GCC's. The image has no cache that would lead the loader there.
+    *) install "$library" usr/lib ;;
+  esac
+done
 install -D -m 644 "$certificates" "./$certificates"
 # As in Confluent's image: health checks that run in sh use /dev/tcp.
 link bash usr/bin/sh

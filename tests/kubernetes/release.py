@@ -29,7 +29,8 @@ def images() -> dict[str, Image]:
     subprocess.check_call(["install", os.environ["RELEASED"], released.root / "usr/local/bin/ottla"])
     # Today's binary may be static, and the image then lacks them.
     for library in libraries_of(os.environ["RELEASED"]):
-        subprocess.check_call(["install", "-D", library, f"{released.root}{library}"])
+        place = library if library.startswith(("/lib", "/usr/lib")) else f"/usr/lib/{Path(library).name}"
+        subprocess.check_call(["install", "-D", library, f"{released.root}{place}"])
     return {"ottla:today": today, "ottla:released": released}
 
 
