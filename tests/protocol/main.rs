@@ -3,7 +3,7 @@
 //!
 //! - `oracle`: every message and version, both ways, against `kafka-protocol`
 //! - `by_hand`: the newest versions; `by_hand_shares`: those of share groups
-//! - `streams`: the APIs of streams groups, which it does not know either, against Kafka's bytes
+//! - `streams`: the APIs of streams groups, against Kafka's bytes
 //! - `captured`: requests of real clients
 //! - `fuzzed`: the targets of the fuzzer, on its corpus
 //! - `hostile`: truncated, exaggerated and random bytes

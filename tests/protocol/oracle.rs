@@ -111,7 +111,7 @@ macro_rules! against_the_oracle {
         /// Every message file has its line in `every_api`.
         #[test]
         fn every_message_file_is_listed_in_every_api() {
-            // `by_hand` and `streams` have those that the oracle does not know.
+            // `by_hand` and `streams` have those that are not compared with the oracle.
             let covered = [
                 $(stringify!($api),)*
                 "streams_group_describe",
