@@ -22,6 +22,7 @@ impl Threads {
         let runtime = Builder::new_multi_thread()
             .worker_threads((cores() / 2).clamp(1, MAX_THREADS))
             .thread_name("ottla-http")
+            .on_thread_park(ottla_storage::give_back_unused_memory)
             // By default sockets and timers wait for 61 polls, and a poll may take long here.
             .event_interval(7)
             .enable_all()

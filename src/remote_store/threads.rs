@@ -31,6 +31,7 @@ impl StoreThreads {
             .worker_threads((cores() / 4).clamp(2, 8))
             .thread_name("remote-store")
             .on_thread_start(lower_priority)
+            .on_thread_park(ottla_storage::give_back_unused_memory)
             .enable_all()
             .build()?;
         let blocking_turns = Arc::new(Semaphore::new(BLOCKING_CALLS_AT_ONCE));

@@ -16,7 +16,7 @@
 //! - `sled_catalog`: a catalog in sled, with workarounds for its faults
 //! - `memory_catalog`: a catalog in memory that loses unflushed changes in a crash
 //! - `countdown`: counts operations up to an injected failure, for the disk and the catalog in memory
-//! - `offload`: threads for blocking work
+//! - `offload`: threads for blocking work; `unused_memory`: idle threads give freed memory back
 //! - `share`: blocking work on many items, by several threads
 //! - `text_file`: files that users write; `config_providers`: values that stand in others
 
@@ -32,6 +32,9 @@ mod large_batch;
 mod linked_file;
 mod memory_catalog;
 mod memory_disk;
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod memory_tests;
 mod mounted_disks;
 #[cfg(target_os = "linux")]
 mod mountings;
@@ -44,6 +47,7 @@ mod sled_crash_tests;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod text_file;
+mod unused_memory;
 
 pub use bounded_disk::BoundedDisk;
 pub use catalog::{
@@ -63,3 +67,4 @@ pub use offload::{
 pub use share::share_out;
 pub use sled_catalog::SledCatalog;
 pub use text_file::read_text;
+pub use unused_memory::give_back_unused_memory;

@@ -1,16 +1,17 @@
 //! Runs work that may block: on separate threads in production, on the caller's thread in tests.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
-use parking_lot::{Condvar, Mutex};
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
 use super::sled_catalog::panic_text;
+use super::unused_memory;
 
 /// A piece of blocking work.
 type Job = Box<dyn FnOnce() + Send>;
@@ -102,9 +103,9 @@ struct Queue {
 #[derive(Default)]
 struct QueueState {
     jobs: VecDeque<Job>,
-    /// Wakes the threads that wait for a job. The last one goes first: a thread keeps some of the memory that it has used,
-    /// so those that are not needed should stay unused.
-    idle: Vec<Arc<Condvar>>,
+    /// Wakes the threads that wait for a job, by their numbers. The lowest goes first: each thread allocates from pages of
+    /// its own, so those that are not needed should stay unused.
+    idle: BTreeMap<usize, Arc<Condvar>>,
     closed: bool,
 }
 
@@ -127,7 +128,7 @@ impl ThreadOffload {
             let builder = thread::Builder::new().name(format!("{name}-{index}"));
             pool.threads.push(builder.spawn(move || {
                 prepare();
-                queue.work();
+                queue.work(index);
             })?);
         }
         Ok(pool)
@@ -160,9 +161,9 @@ impl Offload for ThreadOffload {
     fn run(&self, job: Box<dyn FnOnce() + Send>) {
         let mut state = self.queue.state.lock();
         state.jobs.push_back(job);
-        let idle = state.idle.pop();
+        let idle = state.idle.pop_first();
         drop(state);
-        if let Some(idle) = idle {
+        if let Some((_, idle)) = idle {
             idle.notify_one();
         }
     }
@@ -173,9 +174,9 @@ impl Offload for ThreadOffload {
 }
 
 impl Queue {
-    fn work(&self) {
+    fn work(&self, index: usize) {
         let woken = Arc::default();
-        while let Some(job) = self.next(&woken) {
+        while let Some(job) = self.next(index, &woken) {
             if let Err(panic) = catch_unwind(AssertUnwindSafe(job)) {
                 tracing::error!(message = panic_text(&*panic), "a background job panicked");
             }
@@ -183,7 +184,8 @@ impl Queue {
     }
 
     /// Waits for a job; `None` once the pool is closed and no job is left.
-    fn next(&self, woken: &Arc<Condvar>) -> Option<Job> {
+    fn next(&self, index: usize, woken: &Arc<Condvar>) -> Option<Job> {
+        let mut give_back_at = Some(unused_memory::due());
         let mut state = self.state.lock();
         loop {
             if let Some(job) = state.jobs.pop_front() {
@@ -192,8 +194,20 @@ impl Queue {
             if state.closed {
                 return None;
             }
-            state.idle.push(Arc::clone(woken));
-            woken.wait(&mut state);
+            state.idle.insert(index, Arc::clone(woken));
+            let is_due = match give_back_at {
+                Some(due) => woken.wait_until(&mut state, due).timed_out(),
+                None => {
+                    woken.wait(&mut state);
+                    false
+                }
+            };
+            // Also if it was woken: that may have been meant for an earlier wait, which timed out.
+            state.idle.remove(&index);
+            if is_due {
+                MutexGuard::unlocked(&mut state, unused_memory::give_back);
+                give_back_at = None;
+            }
         }
     }
 }
@@ -203,7 +217,7 @@ impl Drop for ThreadOffload {
         {
             let mut state = self.queue.state.lock();
             state.closed = true;
-            state.idle.drain(..).for_each(|idle| _ = idle.notify_one());
+            state.idle.values().for_each(|idle| _ = idle.notify_one());
         }
         for thread in self.threads.drain(..) {
             // A job may hold the last reference to its own pool; a thread cannot wait for itself.

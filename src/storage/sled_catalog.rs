@@ -5,14 +5,16 @@ use std::any::Any;
 use std::fs::{self, File};
 use std::io;
 use std::ops::Range;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc;
 
 use parking_lot::Mutex;
 
 use super::catalog::{Catalog, CatalogBatch, CatalogChange, CatalogError, Entries};
 use super::large_batch;
+use super::offload::{Offload, ThreadOffload};
 use super::serial_syncs::SerialSyncs;
 
 /// sled treats this as advice; its memory depends on the number of keys.
@@ -34,6 +36,8 @@ pub struct SledCatalog {
     /// The file that sled writes to, kept open so that a flush needs no new descriptor.
     file: File,
     syncs: SerialSyncs,
+    /// Makes all changes. What sled keeps of them would otherwise hold on to pages of each caller's allocator.
+    writer: ThreadOffload,
     /// The total size of all changes. Locked while changes are made.
     changed_bytes: Mutex<usize>,
     /// The value of `changed_bytes` at the start of the last sync of the device.
@@ -66,6 +70,7 @@ impl SledCatalog {
             directory: directory.to_owned(),
             file,
             syncs: SerialSyncs::default(),
+            writer: ThreadOffload::start("ottla-catalog", 1).map_err(io_failed)?,
             changed_bytes: Mutex::new(0),
             synced_bytes: AtomicUsize::new(0),
         };
@@ -87,16 +92,17 @@ impl SledCatalog {
             self.sync(*changed_bytes)?;
         }
         *changed_bytes += bytes;
-        let mut batch = sled::Batch::default();
-        for change in changes {
-            match change {
-                CatalogChange::Put(key, value) => batch.insert(key.as_slice(), value.as_slice()),
-                CatalogChange::Delete(key) => batch.remove(key.as_slice()),
-            }
-        }
-        self.call(|database| database.apply_batch(batch))?;
-        collect_garbage(changes.len());
-        Ok(())
+        let (changes, (send, outcome)) = (changes.to_vec(), mpsc::channel());
+        self.call(|database| {
+            let database = database.clone();
+            self.writer.run(Box::new(move || {
+                // The clone is gone before the caller goes on, who may close the database.
+                let written = catch_unwind(AssertUnwindSafe(move || write(&database, &changes)));
+                let _ = send.send(written);
+            }));
+            let stopped = |_| Ok(Err(io::Error::other("its thread has stopped").into()));
+            outcome.recv().unwrap_or_else(stopped).unwrap_or_else(|panic| resume_unwind(panic))
+        })
     }
 
     /// Applies a large batch that has been written to its own file, part by part, then removes the
@@ -213,6 +219,19 @@ impl Catalog for SledCatalog {
     }
 }
 
+fn write(database: &sled::Db, changes: &[CatalogChange]) -> sled::Result<()> {
+    let mut batch = sled::Batch::default();
+    for change in changes {
+        match change {
+            CatalogChange::Put(key, value) => batch.insert(key.as_slice(), value.as_slice()),
+            CatalogChange::Delete(key) => batch.remove(key.as_slice()),
+        }
+    }
+    database.apply_batch(batch)?;
+    collect_garbage(changes.len());
+    Ok(())
+}
+
 /// sled copies a page for each change, and leaves the old one to crossbeam. That frees some 500 objects in every 128th
 /// call of sled, and a batch is one call: the garbage of large batches would pile up.
 fn collect_garbage(changes: usize) {
@@ -281,39 +300,6 @@ fn open_error(error: sled::Error) -> CatalogError {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-
-    /// Runs in a process of its own, as other tests would count too.
-    #[test]
-    #[cfg(target_os = "linux")]
-    fn memory_follows_the_keys_that_are_left_after_large_deletions() {
-        const NAME: &str = "memory_follows_the_keys_that_are_left_after_large_deletions";
-        if std::env::var_os(NAME).is_none() {
-            let mut alone = std::process::Command::new(std::env::current_exe().unwrap());
-            let output = alone.arg(NAME).env(NAME, "").output().unwrap();
-            let text = String::from_utf8_lossy(&output.stdout);
-            return assert!(text.contains("ok. 1 passed"), "{text}");
-        }
-        let kilobytes = || -> u64 {
-            let status = fs::read_to_string("/proc/self/status").unwrap();
-            let mut behind = status.split_whitespace().skip_while(|word| *word != "RssAnon:");
-            behind.nth(1).unwrap().parse().unwrap()
-        };
-        let directory = tempfile::tempdir().unwrap();
-        let catalog = SledCatalog::open(directory.path()).unwrap();
-        let before = kilobytes();
-        for round in 0..40_u64 {
-            let [mut written, mut deleted] = [CatalogBatch::new(), CatalogBatch::new()];
-            for key in (0..1_000).map(|index: u64| (round * 1_000 + index).to_be_bytes()) {
-                written.put(key, [7; 40]);
-                deleted.delete(key);
-            }
-            catalog.apply(written).unwrap();
-            catalog.apply(deleted).unwrap();
-        }
-        let grown = kilobytes().saturating_sub(before);
-        // About 6 MB; more than 70 if the garbage stays.
-        assert!(grown < 25_000, "{grown} kB for a catalog that is empty");
-    }
 
     #[test]
     fn disk_errors_are_unavailable_rather_than_catalog_corruption() {

@@ -94,6 +94,7 @@ const SEAMS: &[&str] = &[
     "types/clock.rs",
     "types/random.rs",
     "storage/offload.rs",
+    "storage/unused_memory.rs",
     "remote_store/threads.rs",
     // openraft requires a method `thread_rng`; ours draws from types::Random.
     "controller/raft/runtime.rs",
