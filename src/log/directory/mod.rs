@@ -495,6 +495,12 @@ impl LogDirectory {
         let logs = self.all_logs();
         for log in &logs {
             log.refuse_writes();
+            // The next start then reads no file of marks, and may be one of release 0.3.0, which knows none.
+            let active = log.active();
+            active.stop_filing_marks();
+            if active.is_worth_storing() {
+                log.note_change();
+            }
         }
         self.checkpoint_blocking()?;
         // A checkpoint leaves out the logs for which it gets no file descriptor.

@@ -437,6 +437,7 @@ impl<'a> Recovery<'a> {
                 SegmentIndex::from_marks(marks, max_timestamp, position)
                     .loose(entry.has_loose_marks()),
             );
+            segment.recover_filed_marks(&*self.shared.disk, &entry)?;
             segment.set_modified(TimestampMs(entry.modified));
         }
         self.segments.push(Arc::clone(&segment));

@@ -14,6 +14,7 @@ use crate::known::producers::{Forgotten, ProducerState};
 use crate::known::transactions::AbortedTransaction;
 use crate::partition_log::{Log, Trimming, Writer};
 use crate::segment::SegmentPoint;
+use crate::segment::marks_file::FiledMarks;
 use crate::shared::DirectoryShared;
 use crate::stored;
 use ottla_storage::{CatalogBatch, share_out};
@@ -35,6 +36,8 @@ struct Noted {
     producers: Vec<(ProducerId, Option<ProducerState>)>,
     forgotten: Forgotten,
     aborted: Vec<AbortedTransaction>,
+    /// None of them if the plan has several segments.
+    filed: FiledMarks,
 }
 
 /// The part of a noted log that went into the catalog.
@@ -153,7 +156,13 @@ fn store_all(shared: &DirectoryShared, noted: Vec<Noted>) -> Result<(), StorageE
 /// it. If a sync cannot start because too many files are open, the log is left to the next
 /// checkpoint.
 fn sync_all(shared: &DirectoryShared, noted: Vec<Noted>) -> Result<Vec<Noted>, StorageError> {
-    let sync = |noted: Noted| (noted.log.sync(&noted.plan), noted);
+    let sync = |mut noted: Noted| {
+        let outcome = noted.log.sync(&noted.plan);
+        if let (Ok(()), [point]) = (&outcome, &noted.plan.segments[..]) {
+            noted.filed = point.file_marks(&*noted.log.shared.disk);
+        }
+        (outcome, noted)
+    };
     let mut synced = Vec::with_capacity(noted.len());
     let mut late = None;
     for (outcome, noted) in share_out(&*shared.offload, SYNCS_AT_A_TIME, noted, sync)? {
@@ -188,6 +197,7 @@ fn note_with(log: &Arc<Log>, writer: &Writer, producers: BTreeSet<ProducerId>) -
             .collect(),
         forgotten: writer.producers.forgotten(),
         aborted: log.transactions.lock().aborted_from(log.recovery_point()).copied().collect(),
+        filed: FiledMarks::default(),
     }
 }
 
@@ -223,8 +233,12 @@ fn put(batch: &mut CatalogBatch, noted: Noted) -> Put {
     let is_removed = |point: &SegmentPoint| {
         point.segment.next_offset() <= local_start && !Arc::ptr_eq(&point.segment, &log.active())
     };
-    for point in noted.plan.segments.iter().filter(|point| !is_removed(point)) {
-        stored::put_segment(batch, log, point);
+    for point in &noted.plan.segments {
+        match is_removed(point) {
+            // Recovery drops it unread.
+            true => _ = point.segment.note_filed(FiledMarks::default()),
+            false => stored::put_filed_segment(batch, log, point, noted.filed),
+        }
     }
     for (id, state) in &noted.producers {
         stored::put_producer(batch, log, *id, state.as_ref());

@@ -81,6 +81,10 @@ impl SegmentIndex {
             if self.entries.last().is_some_and(|last| stretch(last.position) < stretch(position)) {
                 self.thin_below(position.saturating_sub(DENSE_BYTES));
             }
+            if self.entries.len() == self.entries.capacity() {
+                // It grows by a mark at a time, so twice the room would stay unused for long.
+                self.entries.reserve_exact(4 + self.entries.len() / 8);
+            }
             let timestamp_before = self.max_timestamp;
             self.entries.push(IndexEntry { offset, position, timestamp_before });
             self.next_entry_position = position + DENSE_INTERVAL_BYTES;
@@ -127,8 +131,12 @@ impl SegmentIndex {
 
     /// The entries before `end` that the catalog keeps. A longer segment only adds to the list.
     pub fn marks(&self, end: u64) -> Vec<IndexEntry> {
-        let entries = self.entries.iter().take_while(|entry| entry.position < end);
-        entries.copied().filter(is_mark()).collect()
+        self.marks_before(end).collect()
+    }
+
+    pub(crate) fn marks_before(&self, end: u64) -> impl Iterator<Item = IndexEntry> {
+        let entries = self.entries.iter().take_while(move |entry| entry.position < end);
+        entries.copied().filter(is_mark())
     }
 
     /// Keeps only the marks, as the segment is sealed.

@@ -2,7 +2,9 @@
 //! offset of its first record. Readers see what is published and take no lock of the log.
 //!
 //! - `scan`: iterates over the headers of its batches
+//! - `marks_file`: keeps most index marks of the active segment out of the catalog
 
+pub(crate) mod marks_file;
 pub(crate) mod scan;
 
 use std::io::{self, IoSlice};
@@ -16,6 +18,7 @@ use parking_lot::{Mutex, RwLock};
 use crate::error::{ReadError, StorageError};
 use crate::known::index::SegmentIndex;
 use crate::known::read_ends::ReadEnds;
+use crate::segment::marks_file::FiledMarks;
 use ottla_record::{Batch, BatchHeader};
 use ottla_storage::{Disk, DiskFile, open_unshared};
 use ottla_types::{Offset, TimestampMs};
@@ -118,6 +121,10 @@ pub struct Segment {
     /// Number of its index marks in the catalog, and the most that there may have been.
     stored_marks: AtomicUsize,
     most_marks: AtomicUsize,
+    filed_marks: Mutex<FiledMarks>,
+    /// True if the catalog's entry names the file of marks.
+    is_filed: AtomicBool,
+    has_stopped_filing: AtomicBool,
     index: RwLock<SegmentIndex>,
     read_ends: ReadEnds,
 }
@@ -166,6 +173,9 @@ impl Segment {
             stored_bytes: AtomicU64::new(u64::MAX),
             stored_marks: AtomicUsize::new(0),
             most_marks: AtomicUsize::new(0),
+            filed_marks: Mutex::default(),
+            is_filed: AtomicBool::new(false),
+            has_stopped_filing: AtomicBool::new(false),
             index: RwLock::new(SegmentIndex::default()),
             read_ends: ReadEnds::default(),
         }
@@ -309,9 +319,9 @@ impl Segment {
         }
     }
 
-    /// True if the catalog does not know the segment's current size.
+    /// True if the catalog does not know the segment's current size, or lacks marks that it is to have.
     pub fn is_unstored(&self) -> bool {
-        self.stored_bytes.load(Ordering::Acquire) != self.size_bytes()
+        self.stored_bytes.load(Ordering::Acquire) != self.size_bytes() || self.owes_marks()
     }
 
     /// The bytes that recovery would read, as the catalog does not know them.
@@ -343,7 +353,7 @@ impl Segment {
         let stored_bytes = self.stored_bytes.load(Ordering::Acquire);
         let is_new = self.base_offset == Offset::ZERO && stored_bytes == u64::MAX;
         let size_bytes = self.size_bytes();
-        stored_bytes != size_bytes && !(is_new && size_bytes == 0)
+        (stored_bytes != size_bytes && !(is_new && size_bytes == 0)) || self.owes_marks()
     }
 
     /// Number of its index marks in the catalog.
@@ -358,7 +368,7 @@ impl Segment {
 
     /// Notes that the catalog knows the segment as it was at `point`.
     pub fn note_stored(&self, point: &SegmentPoint) {
-        let marks = self.with_index(|index| index.marks(point.size_bytes).len());
+        let marks = self.with_index(|index| index.marks_before(point.size_bytes).count());
         self.stored_bytes.store(point.size_bytes, Ordering::Release);
         self.stored_marks.store(marks, Ordering::Release);
         self.most_marks.fetch_max(marks, Ordering::AcqRel);
@@ -372,7 +382,7 @@ impl Segment {
         first_timestamp: TimestampMs,
         index: SegmentIndex,
     ) {
-        let marks = index.marks(size_bytes).len();
+        let marks = index.marks_before(size_bytes).count();
         self.stored_marks.store(marks, Ordering::Release);
         self.most_marks.store(marks, Ordering::Release);
         self.stored_bytes.store(size_bytes, Ordering::Release);
@@ -437,6 +447,7 @@ impl Segment {
     /// Notes that nothing more will be appended: the index keeps only its marks.
     pub fn seal(&self) {
         self.is_sealed.store(true, Ordering::Relaxed);
+        self.stop_filing_marks();
         self.index.write().seal();
     }
 
@@ -472,6 +483,7 @@ impl Segment {
         let index = self.index_up_to(size_bytes, next_offset)?;
         // There may be as many marks as before, and the last one at another batch.
         self.stored_marks.store(0, Ordering::Release);
+        *self.filed_marks.lock() = FiledMarks::default();
         if size_bytes == 0 {
             self.first_timestamp.store(TimestampMs::NONE.0, Ordering::Release);
         }

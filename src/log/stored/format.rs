@@ -5,9 +5,10 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use crate::known::epochs::{EpochFingerprint, EpochStart};
+use crate::known::index::IndexEntry;
 use ottla_protocol::own::fingerprint::Fingerprint;
 use ottla_protocol::{Message, Reader, Str, Writer};
-use ottla_types::{LeaderEpoch, Offset};
+use ottla_types::{LeaderEpoch, Offset, TimestampMs};
 
 /// The version in which everything is written.
 const VERSION: i16 = 0;
@@ -106,13 +107,17 @@ ottla_protocol::message! {
         max_timestamp: i64 [0..];
         /// Position of the first batch with that timestamp.
         max_timestamp_position: i64 [0..];
-        /// Number of marks in its index.
+        /// Number of the marks of its index that the catalog has.
         marks: i32 [0..];
         /// Their number if they are made from Kafka's indexes. `marks` is 0 then: release 0.2.0 would take
         /// them for exact ones.
         loose_marks: i32 [0.., tag 0] = -1;
         /// The time of its file, if Kafka wrote it and its records have no timestamps.
         modified: i64 [0.., tag 1] = -1;
+        /// Number of the marks before those, which the log's file of marks has.
+        filed_marks: i32 [0.., tag 2];
+        /// The CRC-32C of their fields.
+        filed_crc: i32 [0.., tag 3];
     }
 
     /// A mark of a segment's index.
@@ -334,6 +339,26 @@ impl EpochFingerprint {
 impl From<&EpochStart> for EpochEntry {
     fn from(start: &EpochStart) -> Self {
         Self { epoch: start.epoch.0, start_offset: start.start_offset.0 }
+    }
+}
+
+impl From<IndexEntry> for Mark {
+    fn from(mark: IndexEntry) -> Self {
+        Self {
+            offset: mark.offset.0,
+            position: i64::try_from(mark.position).unwrap_or(i64::MAX),
+            timestamp_before: mark.timestamp_before.0,
+        }
+    }
+}
+
+impl From<&Mark> for IndexEntry {
+    fn from(mark: &Mark) -> Self {
+        Self {
+            offset: Offset(mark.offset),
+            position: u64::try_from(mark.position).unwrap_or(0),
+            timestamp_before: TimestampMs(mark.timestamp_before),
+        }
     }
 }
 

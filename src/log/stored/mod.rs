@@ -32,6 +32,7 @@ use crate::known::owner::LogOwner;
 use crate::known::producers::{Forgotten, ProducerBatch, ProducerState};
 use crate::known::transactions::AbortedTransaction;
 use crate::partition_log::{Log, Writer};
+use crate::segment::marks_file::FiledMarks;
 use crate::segment::{Segment, SegmentPoint};
 use crate::stored::format::{
     AbortedEntry, CatalogOwner, Compacted, EpochEntry, Epochs, FormatError, Identity, Mark, Marks,
@@ -206,9 +207,20 @@ fn put_epochs_of(batch: &mut CatalogBatch, id: TopicIdPartition, epochs: &[Epoch
 
 /// Puts a segment as it was at `point`, and those of its marks that the catalog does not have.
 pub(crate) fn put_segment(batch: &mut CatalogBatch, log: &Log, point: &SegmentPoint) {
+    put_filed_segment(batch, log, point, FiledMarks::default());
+}
+
+/// The same, but without the marks that are `filed`.
+pub(crate) fn put_filed_segment(
+    batch: &mut CatalogBatch,
+    log: &Log,
+    point: &SegmentPoint,
+    filed: FiledMarks,
+) {
     let segment = &point.segment;
-    let (marks, is_loose) =
-        segment.with_index(|index| (index.marks(point.size_bytes), index.is_loose()));
+    let (marks, is_loose): (Vec<IndexEntry>, bool) = segment.with_index(|index| {
+        (index.marks_before(point.size_bytes).skip(filed.count).collect(), index.is_loose())
+    });
     let count = i32::try_from(marks.len()).unwrap_or(i32::MAX);
     let entry = SegmentEntry {
         size_bytes: i64::try_from(point.size_bytes).unwrap_or(i64::MAX),
@@ -219,16 +231,22 @@ pub(crate) fn put_segment(batch: &mut CatalogBatch, log: &Log, point: &SegmentPo
         marks: if is_loose { 0 } else { count },
         loose_marks: if is_loose { count } else { -1 },
         modified: segment.modified().0,
+        filed_marks: i32::try_from(filed.count).unwrap_or(i32::MAX),
+        filed_crc: filed.crc.cast_signed(),
     };
     let base = segment.base_offset().0.to_be_bytes();
     batch.put(key(log, b's', &[&base]), to_bytes(&entry));
-    put_marks(
-        batch,
-        log.topic_id_partition(),
-        segment.base_offset(),
-        &marks,
-        segment.stored_marks(),
-    );
+    let stored = match (segment.note_filed(filed), filed.count) {
+        (false, 0) => segment.stored_marks(),
+        (false, _) => {
+            for number in 1..segment.most_marks().div_ceil(MARKS_PER_VALUE) {
+                batch.delete(key(log, b'x', &[&base, &chunk_number(number)]));
+            }
+            0
+        }
+        (true, _) => 0,
+    };
+    put_marks(batch, log.topic_id_partition(), segment.base_offset(), &marks, stored);
 }
 
 /// Puts the marks of a segment, of which the catalog has the first `stored`.
@@ -244,14 +262,7 @@ fn put_marks(
     }
     let (base, complete) = (base.0.to_be_bytes(), stored / MARKS_PER_VALUE);
     for (number, chunk) in marks.chunks(MARKS_PER_VALUE).enumerate().skip(complete) {
-        let entries = chunk
-            .iter()
-            .map(|mark| Mark {
-                offset: mark.offset.0,
-                position: i64::try_from(mark.position).unwrap_or(i64::MAX),
-                timestamp_before: mark.timestamp_before.0,
-            })
-            .collect();
+        let entries = chunk.iter().copied().map(Mark::from).collect();
         let key = key_of(id, b'x', &[&base, &chunk_number(number)]);
         batch.put(key, to_bytes(&Marks { entries }));
     }
@@ -546,13 +557,7 @@ fn load_value(
         }
         (b'x', Some(base)) => {
             let marks = from_bytes::<Marks>(value)?.entries;
-            log.marks.entry(Offset(base)).or_default().extend(marks.iter().map(|mark| {
-                IndexEntry {
-                    offset: Offset(mark.offset),
-                    position: u64::try_from(mark.position).unwrap_or(0),
-                    timestamp_before: TimestampMs(mark.timestamp_before),
-                }
-            }));
+            log.marks.entry(Offset(base)).or_default().extend(marks.iter().map(IndexEntry::from));
         }
         (b'r', None) => log.incidents = incidents::from_entries(&from_bytes(value)?),
         (b'q', Some(id)) => {

@@ -321,6 +321,8 @@ fn put_segment(
         marks: if index.is_loose() { 0 } else { count },
         loose_marks: if index.is_loose() { count } else { -1 },
         modified: modified.unwrap_or(TimestampMs::NONE).0,
+        filed_marks: 0,
+        filed_crc: 0,
     };
     log.segments.insert(base, entry);
     log.marks.insert(base, marks);

@@ -23,6 +23,7 @@
 //! - `headers`: a flipped bit in the fields that no checksum covers
 //! - `mending`: a copy with what is missing, while everything around fails
 //! - `restarting`: crashes, recovery, markers
+//! - `marks_file`: the index of a large active segment, over crashes
 //! - `lost_start`: where a log starts without its catalog
 //! - `salvaging`: the records behind missing segments and corrupt batches
 //! - `stand_ins`: logs whose folders are gone
@@ -51,6 +52,7 @@ mod forgetting;
 mod half_mirror;
 mod headers;
 mod lost_start;
+mod marks_file;
 mod mending;
 mod mirroring;
 mod model;
