@@ -46,6 +46,11 @@ const BACKOFF: ExponentialBackoff = ExponentialBackoff::from_millis(20, 1_000);
 const YIELD_AFTER_BYTES: usize = 256 * 1024;
 /// A replica that is not in sync catches up while it gets as much at a time.
 const MUCH_BYTES: usize = 64 * 1024;
+/// A turn takes about a microsecond for each member. Partitions that arrive one by one wait so long for each, and share the
+/// next turn. With a turn for each of them the cost would be quadratic.
+const REST_PER_MEMBER: Duration = Duration::from_micros(4);
+/// Timers are no finer.
+const SHORTEST_REST: Duration = Duration::from_millis(1);
 
 /// A leader node and the partitions that follow it here.
 pub(super) struct Target {
@@ -53,6 +58,8 @@ pub(super) struct Target {
     clock: Arc<dyn Clock>,
     /// All but those that wait in the session lane. Each turn looks at these.
     members: Mutex<BTreeMap<TopicPartition, Member>>,
+    /// Members from the next turn on. They have a lock of their own, or applying metadata would wait for the turns.
+    added: Mutex<BTreeMap<TopicPartition, Member>>,
     changed: Notify,
     try_again: AtomicBool,
 }
@@ -63,6 +70,7 @@ impl Target {
             leader,
             clock,
             members: Mutex::default(),
+            added: Mutex::default(),
             changed: Notify::new(),
             try_again: AtomicBool::new(false),
         }
@@ -70,13 +78,27 @@ impl Target {
 
     pub(super) fn add(&self, partition: Arc<Partition>) {
         let name = partition.topic_partition().clone();
-        self.members.lock().insert(name, Member::new(partition, self.clock.monotonic()));
+        self.added.lock().insert(name, Member::new(partition, self.clock.monotonic()));
         self.changed.notify_one();
     }
 
     pub(super) fn try_again(&self) {
         self.try_again.store(true, Ordering::Release);
         self.changed.notify_one();
+    }
+
+    /// The time for which arriving partitions wait after a turn.
+    fn rest(&self) -> Option<Duration> {
+        let members = u32::try_from(self.members.lock().len()).unwrap_or(u32::MAX);
+        Some(REST_PER_MEMBER * members).filter(|rest| *rest >= SHORTEST_REST)
+    }
+
+    /// Waits until partitions have arrived, or a pause is to end.
+    async fn changed(&self) {
+        if let Some(rest) = self.rest() {
+            tokio::time::sleep(rest).await;
+        }
+        self.changed.notified().await;
     }
 
     /// Takes partitions back that have left the session lane.
@@ -92,8 +114,10 @@ impl Target {
     /// first, and the end of the next pause. Drops partitions that follow another leader, or wait in the session lane.
     fn due(&self, session: &mut SessionLane, disk_work: &DiskWork) -> Due {
         let mut due = Due::default();
-        let now = self.clock.monotonic();
-        self.members.lock().retain(|name, member| {
+        let added = std::mem::take(&mut *self.added.lock());
+        let (now, mut members) = (self.clock.monotonic(), self.members.lock());
+        members.extend(added);
+        members.retain(|name, member| {
             let partition = &member.partition;
             if partition.followed_leader() != Some(self.leader) {
                 return false;
@@ -233,6 +257,10 @@ struct Fetching {
 impl Fetching {
     /// Sends all fetches that can be sent, then waits for one event.
     async fn turn(&mut self) {
+        if self.target.try_again.swap(false, Ordering::AcqRel) {
+            self.failures = 0;
+            self.not_before = None;
+        }
         let wake_at = self.send_off();
         let target = Arc::clone(&self.target);
         let pause = sleep(wake_at.map(|wake_at| wake_at.since(self.now())));
@@ -249,13 +277,7 @@ impl Fetching {
             }
             done = behind.completion() => (From::Lane(CATCH_UP_LANE), done),
             done = moving_start.completion() => (From::Lane(MOVING_START_LANE), done),
-            () = target.changed.notified() => {
-                if target.try_again.swap(false, Ordering::AcqRel) {
-                    self.failures = 0;
-                    self.not_before = None;
-                }
-                return;
-            }
+            () = target.changed() => return,
             () = pause => return,
         };
         match &completed.response {
@@ -295,7 +317,9 @@ impl Fetching {
         let free = PLAIN_LANES.into_iter().find(|lane| self.lanes[*lane].is_free());
         if self.session.is_free() {
             let joining = self.target.hand_over(&due.settled);
-            self.session.launch(&self.peers, self.target.leader, joining, due.joining_wait);
+            let rest = self.target.rest().unwrap_or_default();
+            let joining_wait = due.joining_wait.map(|wait| wait.max(rest));
+            self.session.launch(&self.peers, self.target.leader, joining, joining_wait);
         } else if !self.session.completes_soon() {
             due.unsettled.append(&mut due.settled);
         }
