@@ -1,5 +1,6 @@
 //! Runs work that may block: on separate threads in production, on the caller's thread in tests.
 
+use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::io;
@@ -10,7 +11,6 @@ use std::thread::{self, JoinHandle};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
-use super::sled_catalog::panic_text;
 use super::unused_memory;
 
 /// A piece of blocking work.
@@ -70,6 +70,14 @@ fn send_result<T>(job: impl FnOnce() -> T, sender: oneshot::Sender<Result<T, Off
         .map_err(|panic| OffloadError::Panicked(panic_text(&*panic)));
     // This fails if nobody waits for the result any more. The job has had its effect.
     let _ = sender.send(result);
+}
+
+/// Returns the message of a panic.
+pub(super) fn panic_text(panic: &(dyn Any + Send)) -> String {
+    let text = panic.downcast_ref::<&str>().copied();
+    text.or_else(|| panic.downcast_ref::<String>().map(String::as_str))
+        .unwrap_or("no message")
+        .to_owned()
 }
 
 /// The number of threads that this machine can run at a time; 1 if that is unknown.

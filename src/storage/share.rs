@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use parking_lot::{Condvar, Mutex};
 
-use super::offload::{Offload, OffloadError};
-use super::sled_catalog::panic_text;
+use super::offload::{Offload, OffloadError, panic_text};
 
 /// Does `work` on each of `items`, on the caller's thread and on at most `threads - 1` others of
 /// `offload`. Returns the results in the order of the items. The caller may itself be a thread of

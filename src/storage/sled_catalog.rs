@@ -1,7 +1,6 @@
 //! A catalog in sled 0.34. Every call is guarded, because sled panics where it should return an
 //! error. Large values never reach sled, and a flush syncs the device.
 
-use std::any::Any;
 use std::fs::{self, File};
 use std::io;
 use std::ops::Range;
@@ -14,7 +13,7 @@ use parking_lot::Mutex;
 
 use super::catalog::{Catalog, CatalogBatch, CatalogChange, CatalogError, Entries};
 use super::large_batch;
-use super::offload::{Offload, ThreadOffload};
+use super::offload::{Offload, ThreadOffload, panic_text};
 use super::serial_syncs::SerialSyncs;
 
 /// sled treats this as advice; its memory depends on the number of keys.
@@ -253,14 +252,6 @@ pub(super) fn weight(changes: &[CatalogChange]) -> usize {
 fn guarded<T>(run: impl FnOnce() -> Result<T, CatalogError>) -> Result<T, CatalogError> {
     catch_unwind(AssertUnwindSafe(run))
         .unwrap_or_else(|panic| Err(CatalogError::Panicked(panic_text(&*panic))))
-}
-
-/// Returns the message of a panic.
-pub(super) fn panic_text(panic: &(dyn Any + Send)) -> String {
-    let text = panic.downcast_ref::<&str>().copied();
-    text.or_else(|| panic.downcast_ref::<String>().map(String::as_str))
-        .unwrap_or("no message")
-        .to_owned()
 }
 
 /// Linux's error numbers that are not the database's fault: EIO, EACCES, ENOSPC, EROFS, EDQUOT.

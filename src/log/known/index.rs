@@ -26,6 +26,13 @@ pub struct IndexEntry {
     pub timestamp_before: TimestampMs,
 }
 
+/// The first marks of a segment, which a file beside it has durably.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct FiledMarks {
+    pub(crate) count: usize,
+    pub(crate) crc: u32,
+}
+
 /// One segment's index.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SegmentIndex {

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 
 use super::{Segment, SegmentPoint};
 use crate::error::StorageError;
-use crate::known::index::{IndexEntry, SegmentIndex};
+use crate::known::index::{FiledMarks, IndexEntry, SegmentIndex};
 use crate::stored::format::{Mark, Marks, SegmentEntry, from_bytes, to_bytes};
 use ottla_storage::{Disk, is_short_of_files};
 
@@ -15,13 +15,6 @@ pub(crate) const MARKS_FILE: &str = "active.marks";
 
 /// The file is replaced once the catalog would have more marks than this. That costs two syncs.
 const MOST_IN_CATALOG: usize = 16;
-
-/// The first marks of a segment, which the file has durably.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct FiledMarks {
-    pub(crate) count: usize,
-    pub(crate) crc: u32,
-}
 
 impl FiledMarks {
     fn of(marks: &[Mark]) -> Self {
@@ -67,11 +60,6 @@ impl Segment {
     /// Has the next checkpoint put all marks into the catalog.
     pub(crate) fn stop_filing_marks(&self) {
         self.has_stopped_filing.store(true, Ordering::Release);
-    }
-
-    /// True if the catalog lacks marks that it is to have.
-    pub(super) fn owes_marks(&self) -> bool {
-        self.has_stopped_filing.load(Ordering::Acquire) && self.is_filed.load(Ordering::Acquire)
     }
 
     /// Notes that the catalog's entry names `filed` from now on. Returns whether the one before named the file.

@@ -16,9 +16,8 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use crate::error::{ReadError, StorageError};
-use crate::known::index::SegmentIndex;
+use crate::known::index::{FiledMarks, SegmentIndex};
 use crate::known::read_ends::ReadEnds;
-use crate::segment::marks_file::FiledMarks;
 use ottla_record::{Batch, BatchHeader};
 use ottla_storage::{Disk, DiskFile, open_unshared};
 use ottla_types::{Offset, TimestampMs};
@@ -322,6 +321,11 @@ impl Segment {
     /// True if the catalog does not know the segment's current size, or lacks marks that it is to have.
     pub fn is_unstored(&self) -> bool {
         self.stored_bytes.load(Ordering::Acquire) != self.size_bytes() || self.owes_marks()
+    }
+
+    /// True if the catalog lacks marks that it is to have.
+    fn owes_marks(&self) -> bool {
+        self.has_stopped_filing.load(Ordering::Acquire) && self.is_filed.load(Ordering::Acquire)
     }
 
     /// The bytes that recovery would read, as the catalog does not know them.

@@ -27,12 +27,11 @@ use uuid::Uuid;
 
 use crate::known::epochs::{EpochFingerprint, EpochStart};
 use crate::known::incidents::{self, Incident};
-use crate::known::index::IndexEntry;
+use crate::known::index::{FiledMarks, IndexEntry};
 use crate::known::owner::LogOwner;
 use crate::known::producers::{Forgotten, ProducerBatch, ProducerState};
 use crate::known::transactions::AbortedTransaction;
 use crate::partition_log::{Log, Writer};
-use crate::segment::marks_file::FiledMarks;
 use crate::segment::{Segment, SegmentPoint};
 use crate::stored::format::{
     AbortedEntry, CatalogOwner, Compacted, EpochEntry, Epochs, FormatError, Identity, Mark, Marks,

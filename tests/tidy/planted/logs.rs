@@ -8,11 +8,8 @@ pub const BUGS: &[Bug] = &[
         breaks: "the recovery point moves although the segments were not synced",
         edits: &[(
             "src/log/flush/checkpoint.rs",
-            "    let sync = |noted: Noted| (noted.log.sync(&noted.plan), noted);",
-            "    let sync = |noted: Noted| match PLANTED {
-        true => (Ok(()), noted),
-        false => (noted.log.sync(&noted.plan), noted),
-    };",
+            "        let outcome = noted.log.sync(&noted.plan);",
+            "        let outcome = if PLANTED { Ok(()) } else { noted.log.sync(&noted.plan) };",
         )],
     },
     Bug {
