@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ottla_types::Monotonic;
+use ottla_types::{Monotonic, RateLimiter};
 
 /// The default of `ottla.log.syncs.per.second`.
 pub(crate) const DEFAULT_SYNCS_PER_SECOND: u32 = 40;
@@ -29,15 +29,15 @@ pub(crate) struct Unsynced {
 #[derive(Debug)]
 pub(crate) struct SyncBudget {
     per_second: f64,
-    /// The syncs that are left for logs that are due, and for any log.
-    due: f64,
-    early: f64,
-    filled_at: Option<Monotonic>,
+    /// Count the syncs of logs that are due, and of any log.
+    due: RateLimiter,
+    early: RateLimiter,
 }
 
 impl SyncBudget {
     pub(crate) fn new(per_second: u32) -> SyncBudget {
-        SyncBudget { per_second: f64::from(per_second), due: 0.0, early: 0.0, filled_at: None }
+        let per_second = f64::from(per_second);
+        SyncBudget { per_second, due: RateLimiter::default(), early: RateLimiter::default() }
     }
 
     /// Returns the logs to sync now, and those that wait. Those with a sealed segment go first, then the oldest.
@@ -46,30 +46,27 @@ impl SyncBudget {
         mut logs: Vec<(Unsynced, T)>,
         now: Monotonic,
     ) -> [Vec<T>; 2] {
-        self.fill(now);
+        let rate = self.per_second;
         let is_due = |it: &Unsynced| it.has_sealed || now.since(it.since) >= OLD;
         logs.sort_by_key(|(it, _)| (!it.has_sealed, it.since));
         let [mut chosen, mut waiting] = [Vec::new(), Vec::new()];
         for (unsynced, log) in logs {
             let is_chosen = unsynced.size_bytes >= MANY_BYTES
-                || (is_due(&unsynced) && take(&mut self.due))
-                || take(&mut self.early);
+                || (is_due(&unsynced)
+                    && take(&mut self.due, rate * (1.0 - EARLY_SHARE), rate + 1.0, now))
+                || take(&mut self.early, rate * EARLY_SHARE, rate * EARLY_BURST, now);
             if is_chosen { &mut chosen } else { &mut waiting }.push(log);
         }
         [chosen, waiting]
     }
-
-    fn fill(&mut self, now: Monotonic) {
-        let seconds = self.filled_at.replace(now).map(|before| now.since(before).as_secs_f64());
-        let earned = self.per_second * seconds.unwrap_or(f64::INFINITY);
-        self.due = (self.due + earned * (1.0 - EARLY_SHARE)).min(self.per_second + 1.0);
-        self.early = (self.early + earned * EARLY_SHARE).min(self.per_second * EARLY_BURST);
-    }
 }
 
-fn take(syncs: &mut f64) -> bool {
-    let is_left = *syncs >= 1.0;
-    *syncs -= f64::from(u8::from(is_left));
+/// Counts one sync, unless more than `burst` would be owed then.
+fn take(limiter: &mut RateLimiter, rate: f64, burst: f64, now: Monotonic) -> bool {
+    let is_left = limiter.throttle_time(rate, burst - 1.0, now).is_zero();
+    if is_left {
+        limiter.record(1.0, rate, now);
+    }
     is_left
 }
 

@@ -6,13 +6,13 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::event::{Actor, AuditEvent, Category, clip};
-use ottla_types::{Monotonic, TimestampMs};
+use ottla_types::{ExponentialBackoff, Monotonic, TimestampMs};
 
 /// A person repeats a change a few times, and an application all day. So that many repeats are written at once.
 const FREE_CHANGES: u8 = 9;
-const FIRST_PAUSE: Duration = Duration::from_secs(10);
 /// Also the time after which an event that has not come again is forgotten.
 const LONGEST_PAUSE: Duration = Duration::from_secs(15 * 60);
+const PAUSES: ExponentialBackoff = ExponentialBackoff::new(Duration::from_secs(10), LONGEST_PAUSE);
 /// The most different events of one source, and in one table. Clients choose the names, so the rest lose theirs.
 const MAX_FAILURES_OF_SOURCE: usize = 100;
 const MAX_CHANGES_OF_SOURCE: usize = 1_000;
@@ -37,7 +37,8 @@ struct Table {
 
 struct Flood {
     written_at: Monotonic,
-    pause: Duration,
+    /// How often a count was written.
+    counts: u32,
     /// The repeats that are still written one by one.
     free: u8,
     /// What has come since.
@@ -79,8 +80,7 @@ impl Table {
         let Some(flood) = self.floods.get_mut(&key) else {
             *self.of_source.entry(source(&key)).or_default() += 1;
             let free = if event.result.may_have_changed() { FREE_CHANGES } else { 0 };
-            self.floods
-                .insert(key, Flood { written_at: now, pause: FIRST_PAUSE, free, counted: None });
+            self.floods.insert(key, Flood { written_at: now, counts: 0, free, counted: None });
             return Some(event);
         };
         if flood.free > 0 {
@@ -146,9 +146,10 @@ fn source(event: &AuditEvent) -> Source {
 
 impl Flood {
     fn take_due(&mut self, now: Monotonic) -> Option<AuditEvent> {
-        let due = self.counted.take_if(|_| now.since(self.written_at) >= self.pause)?;
+        let pause = PAUSES.pause_after(self.counts + 1);
+        let due = self.counted.take_if(|_| now.since(self.written_at) >= pause)?;
         self.written_at = now;
-        self.pause = (self.pause * 2).min(LONGEST_PAUSE);
+        self.counts += 1;
         Some(due)
     }
 }
