@@ -19,6 +19,7 @@ use crate::directory::room::make_room_to_start;
 use crate::directory::to_open::LogToOpen;
 use crate::directory::{LogDirectory, LogDirectoryOptions, LogEnvironment};
 use crate::error::{OpenError, StorageError};
+use crate::flush::checkpoint::lower_high_watermarks;
 use crate::known::incidents::IncidentKind;
 use crate::known::names::{DirectoryName, METADATA_TOPIC, METADATA_TOPIC_ID, stray_name};
 use crate::moving::future::futures_found;
@@ -104,6 +105,7 @@ pub(crate) fn open(
         markers.warn_of_rollback();
         damage.lost()?;
     }
+    lower_high_watermarks(&shared, logs.values().chain(futures.values()))?;
     markers.keep_log_ends(&shared.log_ends);
     // This run may be killed too before their checkpoint.
     for log in logs.values().filter(|log| log.recovery_point() < log.log_end_offset()) {

@@ -76,6 +76,22 @@ pub(crate) fn checkpoint_due(
         .try_for_each(|logs| store_high_watermarks(shared, logs))
 }
 
+/// Lowers stored high watermarks that lie behind the end of their log, as after a power loss. Must precede any append:
+/// after a kill, the new records at those offsets would pass for committed. Blocks.
+pub(crate) fn lower_high_watermarks<'a>(
+    shared: &DirectoryShared,
+    logs: impl Iterator<Item = &'a Arc<Log>>,
+) -> Result<(), StorageError> {
+    let is_ahead = |log: &&Arc<Log>| {
+        log.ends.stored_high_watermark.load(Ordering::Acquire) > log.log_end_offset().0
+    };
+    let ahead: Vec<_> = logs.filter(is_ahead).cloned().collect();
+    ahead.chunks(HIGH_WATERMARKS_AT_A_TIME).try_for_each(|logs| {
+        ottla_types::reached!("log: recovery lowers a stored high watermark");
+        store_high_watermarks(shared, logs)
+    })
+}
+
 /// Stores the high watermarks of logs that are not synced yet. After a kill they tell which records were committed:
 /// consumers get those at once, and a truncation sets them aside.
 fn store_high_watermarks(shared: &DirectoryShared, logs: &[Arc<Log>]) -> Result<(), StorageError> {

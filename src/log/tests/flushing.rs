@@ -90,8 +90,8 @@ fn regular_checkpoint_keeps_to_its_budget_and_a_close_syncs_the_rest() {
     assert!(logs.iter().all(|log| log.recovery_point() == log.log_end_offset()));
 }
 
-#[test]
-fn high_watermark_of_an_unsynced_log_outlasts_a_kill() {
+/// Returns a world whose log has nine committed records, five of them synced, and its open directory.
+fn with_unsynced_commits() -> (World, Arc<LogDirectory>) {
     let world = World::new();
     let (directory, log, _) = watched(&world, 0);
     directory.set_sync_budget(1);
@@ -100,8 +100,30 @@ fn high_watermark_of_an_unsynced_log_outlasts_a_kill() {
         log.set_high_watermark(Offset(end));
         directory.checkpoint_within(Scope::Due).unwrap();
     }
+    (world, directory)
+}
+
+#[test]
+fn high_watermark_of_an_unsynced_log_outlasts_a_kill() {
+    let (world, _directory) = with_unsynced_commits();
     let log = world.kill().open().log(&orders()).unwrap();
     assert_eq!((log.recovery_point(), log.high_watermark()), (Offset(5), Offset(9)));
+}
+
+#[test]
+fn records_that_replace_those_of_a_power_loss_are_not_committed_after_a_kill() {
+    let committed_after = |seed| {
+        let (world, _directory) = with_unsynced_commits();
+        let world = world.crash(seed);
+        let directory = world.open();
+        let log = directory.log(&orders()).unwrap();
+        let committed = log.log_end_offset();
+        append(&log, 4);
+        let log = world.kill().open().log(&orders()).unwrap();
+        assert_eq!(log.high_watermark(), committed, "seed {seed}");
+        committed
+    };
+    assert!((0..20).map(committed_after).min() < Some(Offset(9)), "no power loss took a record");
 }
 
 /// Creates a log on a watched disk. With `threads`, blocking work runs beside the test.
