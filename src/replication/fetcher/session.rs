@@ -51,6 +51,8 @@ pub(super) struct Session {
     /// old one.
     epoch: i32,
     known_to_leader: BTreeMap<TopicIdPartition, FetchParams>,
+    /// True if the session was given up since the last fetch was sent. Its response does not revive it.
+    is_given_up: bool,
 }
 
 impl Session {
@@ -66,6 +68,7 @@ impl Session {
         fetches: impl Iterator<Item = (&'a TopicPartition, TopicId, FetchParams)>,
         left: BTreeMap<TopicIdPartition, TopicName>,
     ) -> SessionFields {
+        self.is_given_up = false;
         let mut named = Vec::new();
         for (index, (name, topic_id, params)) in fetches.enumerate() {
             let id = TopicIdPartition { topic_id, partition: name.partition };
@@ -83,7 +86,7 @@ impl Session {
         if self.epoch == INITIAL_EPOCH {
             self.id = session_id;
         }
-        if session_id == 0 || session_id != self.id {
+        if self.is_given_up || session_id == 0 || session_id != self.id {
             return self.begin_anew();
         }
         self.epoch = if self.epoch == i32::MAX { 1 } else { self.epoch + 1 };
@@ -92,7 +95,7 @@ impl Session {
     /// Makes the next fetch begin a new session and end this one, as the leader's state of it is
     /// unknown.
     pub(super) fn begin_anew(&mut self) {
-        self.epoch = INITIAL_EPOCH;
+        (self.epoch, self.is_given_up) = (INITIAL_EPOCH, true);
         self.known_to_leader.clear();
     }
 }
@@ -159,6 +162,15 @@ mod tests {
         assert_eq!(next(&mut session, &[(0, 5)]), (10, 1, vec![], vec![]));
         session.on_response(0);
         assert_eq!(next(&mut session, &[(0, 5)]), (10, 0, vec![0], vec![]), "the leader ended it");
+    }
+
+    #[test]
+    fn response_does_not_revive_a_session_that_was_given_up_meanwhile() {
+        let mut session = Session::default();
+        next(&mut session, &[(0, 5)]);
+        session.begin_anew();
+        session.on_response(9);
+        assert_eq!(next(&mut session, &[(0, 5)]), (9, 0, vec![0], vec![]));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! One leader node: the partitions to fetch from it, and the task that does so.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -220,22 +221,7 @@ fn earlier<T: Ord>(one: Option<T>, other: Option<T>) -> Option<T> {
 
 /// Fetches from one leader node until the future is dropped.
 pub(super) async fn run(target: Arc<Target>, peers: Arc<Peers>) {
-    let mut fetching = Fetching {
-        target,
-        peers,
-        session: SessionLane::default(),
-        lanes: [
-            Lane::default(),
-            Lane::default(),
-            Lane::in_small_portions(),
-            Lane::in_small_portions(),
-        ],
-        disk_work: DiskWork::default(),
-        failures: 0,
-        not_before: None,
-        rotation: 0,
-        in_sync_active_at: None,
-    };
+    let mut fetching = Fetching::new(target, peers);
     loop {
         fetching.turn().await;
     }
@@ -255,6 +241,25 @@ struct Fetching {
 }
 
 impl Fetching {
+    fn new(target: Arc<Target>, peers: Arc<Peers>) -> Self {
+        Self {
+            target,
+            peers,
+            session: SessionLane::default(),
+            lanes: [
+                Lane::default(),
+                Lane::default(),
+                Lane::in_small_portions(),
+                Lane::in_small_portions(),
+            ],
+            disk_work: DiskWork::default(),
+            failures: 0,
+            not_before: None,
+            rotation: 0,
+            in_sync_active_at: None,
+        }
+    }
+
     /// Sends all fetches that can be sent, then waits for one event.
     async fn turn(&mut self) {
         if self.target.try_again.swap(false, Ordering::AcqRel) {
@@ -263,22 +268,33 @@ impl Fetching {
         }
         let wake_at = self.send_off();
         let target = Arc::clone(&self.target);
-        let pause = sleep(wake_at.map(|wake_at| wake_at.since(self.now())));
-        let [first, second, behind, moving_start] = &mut self.lanes;
-        let (from, completed) = tokio::select! {
-            biased;
-            ended = self.disk_work.ended() => return self.go_on_after(ended),
-            done = first.completion() => (From::Lane(PLAIN_LANES[0]), done),
-            done = second.completion() => (From::Lane(PLAIN_LANES[1]), done),
-            (done, members) = self.session.completion() => {
-                target.take_back(members);
-                target.take_back(self.session.check(&self.peers));
-                (From::Session, done)
+        let mut pause = pin!(sleep(wake_at.map(|wake_at| wake_at.since(self.now()))));
+        let mut changed = pin!(target.changed());
+        let (from, completed) = loop {
+            let [first, second, behind, moving_start] = &mut self.lanes;
+            tokio::select! {
+                biased;
+                ended = self.disk_work.ended() => {
+                    // Retention or a failover gives thousands of logs a job each. They come back like arriving partitions.
+                    let is_of_one_log = !matches!(ended, Ended::Appended(_));
+                    self.go_on_after(ended);
+                    if !is_of_one_log || target.rest().is_none() {
+                        return;
+                    }
+                    target.changed.notify_one();
+                }
+                done = first.completion() => break (From::Lane(PLAIN_LANES[0]), done),
+                done = second.completion() => break (From::Lane(PLAIN_LANES[1]), done),
+                (done, members) = self.session.completion() => {
+                    target.take_back(members);
+                    target.take_back(self.session.check(&self.peers));
+                    break (From::Session, done);
+                }
+                done = behind.completion() => break (From::Lane(CATCH_UP_LANE), done),
+                done = moving_start.completion() => break (From::Lane(MOVING_START_LANE), done),
+                () = &mut changed => return,
+                () = &mut pause => return,
             }
-            done = behind.completion() => (From::Lane(CATCH_UP_LANE), done),
-            done = moving_start.completion() => (From::Lane(MOVING_START_LANE), done),
-            () = target.changed() => return,
-            () = pause => return,
         };
         match &completed.response {
             Ok(_) => self.take(from, completed).await,
@@ -532,5 +548,69 @@ async fn sleep(time: Option<Duration>) {
     match time {
         Some(time) => tokio::time::sleep(time).await,
         None => futures::future::pending().await,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use futures::FutureExt;
+
+    use super::*;
+    use crate::tests::cluster::{Cluster, eventually, settings};
+
+    /// Enough members for a target to rest after a turn.
+    const MANY: usize = 300;
+
+    /// Returns a second fetcher of node 2, without members, and partitions for it. It sends nothing, because the node's
+    /// own fetcher has them all under way.
+    async fn idle_fetcher() -> (Cluster, Fetching, Vec<Arc<Partition>>) {
+        let mut cluster = Cluster::start(2, settings(1)).await;
+        let names: Vec<_> =
+            (0..MANY + 100).map(|it| TopicPartition::new(&*format!("t{it}"), 0)).collect();
+        names.iter().for_each(|name| _ = cluster.create(&name.topic, &[1, 2]));
+        let replicas = Arc::clone(&cluster.node(2).replicas);
+        let is_fetching = |name| replicas.partition(name).is_ok_and(|it| it.is_fetching());
+        eventually("the fetches", || names.iter().all(is_fetching)).await;
+        let target = Target::new(NodeId(1), Arc::clone(&replicas.peers.context.clock));
+        let fetching = Fetching::new(Arc::new(target), Arc::clone(&replicas.peers));
+        (cluster, fetching, names.iter().map(|name| replicas.partition(name).unwrap()).collect())
+    }
+
+    /// Takes turns until one waits, and returns how many have ended. No timer fires meanwhile, however slow the machine is.
+    fn turns(fetching: &mut Fetching) -> usize {
+        let turn = || tokio::task::coop::unconstrained(fetching.turn()).now_or_never();
+        std::iter::from_fn(turn).count()
+    }
+
+    async fn until_a_turn_ends(fetching: &mut Fetching) {
+        tokio::time::timeout(Duration::from_secs(20), fetching.turn()).await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn partitions_that_arrive_one_by_one_share_a_turn() {
+        let (_cluster, mut fetching, partitions) = idle_fetcher().await;
+        let ended: Vec<usize> = partitions
+            .into_iter()
+            .map(|partition| {
+                fetching.target.add(partition);
+                turns(&mut fetching)
+            })
+            .collect();
+        assert_eq!(ended[0], 1, "a few do not wait");
+        assert_eq!(ended[MANY..].iter().sum::<usize>(), 0);
+        until_a_turn_ends(&mut fetching).await;
+    }
+
+    #[tokio::test]
+    async fn partitions_whose_disk_work_ends_one_by_one_share_a_turn() {
+        let (_cluster, mut fetching, partitions) = idle_fetcher().await;
+        partitions.iter().for_each(|partition| fetching.target.add(Arc::clone(partition)));
+        until_a_turn_ends(&mut fetching).await;
+        // Their logs are empty, so each sync ends at once.
+        partitions.iter().for_each(|partition| fetching.disk_work.sync(Arc::clone(partition)));
+        assert_eq!(turns(&mut fetching), 0);
+        assert!(!partitions.iter().any(|it| fetching.disk_work.holds(it.topic_partition())));
+        until_a_turn_ends(&mut fetching).await;
     }
 }

@@ -250,8 +250,8 @@ impl ReplicaHost for NodeWorld {
 }
 
 /// A running node.
-pub(super) struct Running {
-    pub(super) replicas: Arc<Replicas>,
+pub(crate) struct Running {
+    pub(crate) replicas: Arc<Replicas>,
     pub(super) world: Arc<NodeWorld>,
     pub(super) directory: Arc<LogDirectory>,
     /// The directory on the second disk.
@@ -270,7 +270,7 @@ pub(super) struct Machine {
     running: Option<Running>,
 }
 
-pub(super) struct Cluster {
+pub(crate) struct Cluster {
     pub(super) controller: Arc<Controller>,
     machines: BTreeMap<NodeId, Machine>,
     settings: TopicConfig,
@@ -288,13 +288,13 @@ pub(super) fn orders() -> TopicPartition {
     TopicPartition::new("orders", 0)
 }
 
-pub(super) fn settings(min_isr: usize) -> TopicConfig {
+pub(crate) fn settings(min_isr: usize) -> TopicConfig {
     TopicConfig { min_isr, ..TopicConfig::default() }
 }
 
 impl Cluster {
     /// Starts `count` nodes without a topic.
-    pub(super) async fn start(count: i32, settings: TopicConfig) -> Self {
+    pub(crate) async fn start(count: i32, settings: TopicConfig) -> Self {
         let options = ReplicaOptions {
             fetch_wait_max: Duration::from_millis(300),
             ..ReplicaOptions::default()
@@ -486,7 +486,7 @@ impl Cluster {
         &self.machines[&NodeId(node)]
     }
 
-    pub(super) fn node(&self, node: i32) -> &Running {
+    pub(crate) fn node(&self, node: i32) -> &Running {
         self.machines[&NodeId(node)].running.as_ref().expect("a running node")
     }
 
@@ -529,7 +529,7 @@ impl Cluster {
     }
 
     /// Creates a topic with one partition, and publishes it.
-    pub(super) fn create(&mut self, name: &str, replicas: &[i32]) -> TopicId {
+    pub(crate) fn create(&mut self, name: &str, replicas: &[i32]) -> TopicId {
         let topic_id = TopicId(Uuid::from_u128(self.next_topic));
         self.next_topic += 1;
         let replicas: Vec<NodeId> = replicas.iter().copied().map(NodeId).collect();
@@ -749,7 +749,7 @@ impl Cluster {
 }
 
 /// Waits until `done` returns true, and fails if that takes too long.
-pub(super) async fn eventually(what: &str, done: impl FnMut() -> bool) {
+pub(crate) async fn eventually(what: &str, done: impl FnMut() -> bool) {
     POLLING.eventually(what, done).await;
 }
 

@@ -21,7 +21,7 @@
 //!   acknowledgements
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
-mod cluster;
+pub(crate) mod cluster;
 mod cuts;
 mod damaged_files;
 mod deleting;
