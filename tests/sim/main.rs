@@ -123,6 +123,11 @@ fn one_full_disk_holds_nobody_up() {
 }
 
 #[test]
+fn large_segments_are_recovered_with_their_index() {
+    seeds::run_all(Options::large_segments, 1);
+}
+
+#[test]
 fn voters_change_while_some_are_silent() {
     seeds::run_all(Options::voter_changes, 1);
 }

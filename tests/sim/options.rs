@@ -219,6 +219,24 @@ impl Options {
         }
     }
 
+    /// Returns a run whose active segment grows until a file takes its index marks.
+    pub fn large_segments(seed: u64) -> Options {
+        let plan = Plan {
+            producers: vec![Sending::Once, Sending::Idempotent],
+            moves: Plan::of(seed).moves,
+            leisure: 20,
+            padding_bytes: 64 << 10,
+            ..Plan::quiet()
+        };
+        Options {
+            plan,
+            working: Duration::from_secs(8),
+            steady: false,
+            rolls: false,
+            ..Options::steady(seed)
+        }
+    }
+
     /// Returns a run in which voters are removed and added while some are not heard.
     pub fn voter_changes(seed: u64) -> Options {
         let (plan, working) =

@@ -15,7 +15,7 @@ use crate::tiering::plan::{Retention, TieringPlan};
 use crate::workload::plan::Plan;
 
 /// Runs that are about one thing. Their checks need a cluster in which little else happens.
-const SINGLE: [fn(u64) -> Options; 11] = [
+const SINGLE: [fn(u64) -> Options; 12] = [
     Options::of,
     Options::of,
     Options::scenarios,
@@ -27,6 +27,7 @@ const SINGLE: [fn(u64) -> Options; 11] = [
     Options::compaction,
     Options::unclean_compaction,
     Options::quorum_outages,
+    Options::large_segments,
 ];
 
 /// Returns the run of that seed. Every other one is a mixture.

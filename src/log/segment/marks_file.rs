@@ -43,7 +43,10 @@ impl SegmentPoint {
         });
         let (filed, path) = (FiledMarks::of(&entries), segment.marks_path());
         match disk.write_atomic(&path, &to_bytes(&Marks { entries })) {
-            Ok(()) => filed,
+            Ok(()) => {
+                ottla_types::reached!("log: index marks go into their file");
+                filed
+            }
             Err(error) => {
                 tracing::debug!(path = %path.display(), %error, "the catalog takes the index marks");
                 FiledMarks::default()
@@ -88,7 +91,10 @@ impl Segment {
         let named = file.as_ref().and_then(|file| file.entries.get(..count));
         self.note_filed(filed);
         let mut marks: Vec<IndexEntry> = match named.filter(|it| FiledMarks::of(it) == filed) {
-            Some(named) => named.iter().map(IndexEntry::from).collect(),
+            Some(named) => {
+                ottla_types::reached!("log: recovery takes index marks from their file");
+                named.iter().map(IndexEntry::from).collect()
+            }
             None => {
                 tracing::warn!(path = %path.display(), "the file is missing, corrupt or outdated: the index is rebuilt from the segment");
                 self.stop_filing_marks();

@@ -61,6 +61,8 @@ pub struct Plan {
     pub visits_kafka: bool,
     /// The factor by which producers pause longer than usual.
     pub leisure: u64,
+    /// The size of a header that only makes each record larger.
+    pub padding_bytes: usize,
     pub extras: Extras,
     /// The tiers, if the clients' topics have two.
     pub tiering: Option<TieringPlan>,
@@ -112,6 +114,7 @@ impl Plan {
             compacts: false,
             loses_values: false,
             leisure: 1,
+            padding_bytes: 0,
             extras: Extras::default(),
             tiering: None,
         }
@@ -147,6 +150,7 @@ impl Plan {
             compacts: false,
             loses_values: false,
             leisure: 1,
+            padding_bytes: 0,
             extras: Extras::default(),
             tiering: None,
         }

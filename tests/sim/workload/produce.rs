@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ottla_protocol::messages::produce::{
     PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
 };
-use ottla_record::{BatchBuilder, RecordError};
+use ottla_record::{BatchBuilder, Header, RecordError};
 use ottla_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Random};
 use uuid::Uuid;
 
@@ -132,6 +132,10 @@ fn make(
     transactional_id: Option<&str>,
 ) -> Result<ProduceRequest, RecordError> {
     let (now, extras) = (around.timestamp(), around.plan.extras);
+    let padding = (around.plan.padding_bytes > 0).then(|| Header {
+        key: "padding".into(),
+        value: Some(vec![7; around.plan.padding_bytes].into()),
+    });
     let mut partition_data = Vec::new();
     for batch in batches {
         let mut builder = BatchBuilder::new(Offset::ZERO);
@@ -144,7 +148,8 @@ fn make(
         for value in &batch.values {
             let (key, delay) = (extras.key(*value), extras.delay(*value, now));
             let key = key.as_ref().map(String::as_bytes);
-            builder.push(now, key, Some(&written(*value)), delay.as_slice())?;
+            let headers: Vec<Header> = delay.into_iter().chain(padding.clone()).collect();
+            builder.push(now, key, Some(&written(*value)), &headers)?;
         }
         let records = Some(builder.build()?);
         partition_data.push(PartitionProduceData { index: batch.partition, records });
