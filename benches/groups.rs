@@ -38,6 +38,7 @@ use ottla::protocol::messages::offset_commit::{
 use ottla::protocol::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
 };
+use ottla_types::testing::Polling;
 use parking_lot::Mutex;
 use rdkafka::ClientConfig;
 use rdkafka::client::ClientContext;
@@ -83,7 +84,7 @@ fn main() {
     }
 }
 
-/// Where a group's coordinator is; asks until there is one.
+/// Where a group's coordinator is; asks until there is one. With `Polling` this future would not be `Send`.
 async fn coordinator(cluster: &[HostPort], group: &str) -> (i32, Connection) {
     let deadline = Instant::now() + PATIENCE;
     let request = FindCoordinatorRequest {
@@ -315,21 +316,9 @@ async fn failover(kills: usize) {
 
 /// When the first commit was accepted that was sent after `moment`.
 async fn next_after(accepted: &Accepted, moment: Instant) -> Instant {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        let found = accepted
-            .lock()
-            .iter()
-            .rev()
-            .filter(|(sent, _)| *sent > moment)
-            .map(|(_, at)| *at)
-            .min();
-        if let Some(at) = found {
-            return at;
-        }
-        assert!(Instant::now() < deadline, "no commit in {PATIENCE:?}");
-        tokio::time::sleep(Duration::from_millis(2)).await;
-    }
+    let first =
+        async || accepted.lock().iter().filter(|(sent, _)| *sent > moment).map(|(_, at)| *at).min();
+    Polling::every_ms(2).until("a commit", first).await
 }
 
 /// One commit after another; each time that the coordinator has been looked for anew, it is asked
@@ -420,10 +409,8 @@ async fn idle() {
         });
         let group = format!("idle-{}", IDLE_GROUPS - 1);
         let (node, connection) = coordinator(&nodes, &group).await;
-        while fetch(&connection, &group).await != Some(1) {
-            assert!(killed.elapsed() < PATIENCE, "no offsets of {group} after {PATIENCE:?}");
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
+        let served = async || fetch(&connection, &group).await.filter(|offset| *offset == 1);
+        Polling::every_ms(2).until(&format!("the offsets of {group}"), served).await;
         let gap = killed.elapsed();
         println!(
             "coordinator {victim} killed: {node} leads after {} ms at most, serves the groups after {} ms; \

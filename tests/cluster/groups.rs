@@ -14,7 +14,7 @@ use rdkafka::{Offset, TopicPartitionList};
 
 use ottla::record::batches;
 
-use crate::harness::{Cluster, PATIENCE, eventually};
+use crate::harness::{Cluster, eventually};
 use crate::history::{Load, stop_all};
 use crate::members::{Event, Member, await_all_taken};
 
@@ -183,11 +183,10 @@ impl Committer {
         let mut offsets = TopicPartitionList::new();
         let next = Offset::Offset(self.committed + 1);
         offsets.add_partition_offset(TOPIC, 0, next).unwrap();
-        let deadline = Instant::now() + PATIENCE;
-        while let Err(error) = self.consumer.commit(&offsets, CommitMode::Sync) {
-            assert!(Instant::now() < deadline, "no commit in {PATIENCE:?}: {error}");
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        eventually("a commit", || {
+            let committed = self.consumer.commit(&offsets, CommitMode::Sync);
+            committed.inspect_err(|error| println!("no commit yet: {error}")).ok()
+        });
         self.committed += 1;
     }
 

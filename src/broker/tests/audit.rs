@@ -25,9 +25,8 @@ use ottla_protocol::{ApiKey, Request, own};
 use ottla_record::BatchBuilder;
 use ottla_security::audit::{AuditEvent, AuditFilter, AuditResult, Category};
 use ottla_storage::{Disk, MemoryDisk};
+use ottla_types::testing::Polling;
 use ottla_types::{ErrorCode, NodeId, Offset, TimestampMs, TopicPartition};
-
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Judged by its name, so that this does not repeat the table under test.
 fn is_administrative(api: ApiKey) -> bool {
@@ -77,24 +76,18 @@ async fn events_until(node: &Node, awaited: impl Fn(&AuditEvent) -> bool) -> Vec
     );
     let (cluster, all) = (client.cluster().unwrap(), AuditFilter::default());
     let reading = ConsumerOptions::from_properties(&Properties::default()).unwrap();
-    let read = async {
-        loop {
-            let span =
-                cluster.audit_span(&all).await.unwrap().unwrap_or(Offset::ZERO..Offset::ZERO);
-            let (mut events, mut before) = (Vec::new(), Some(span.end));
-            while let Some(end) = before {
-                let page = cluster.audit_page(span.start..end, &all, 37, &reading).await.unwrap();
-                events.extend(page.records.into_iter().map(|it| it.stored.event));
-                before = page.before;
-            }
-            if events.iter().any(&awaited) {
-                events.reverse();
-                return events;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
+    let read = async || {
+        let span = cluster.audit_span(&all).await.unwrap().unwrap_or(Offset::ZERO..Offset::ZERO);
+        let (mut events, mut before) = (Vec::new(), Some(span.end));
+        while let Some(end) = before {
+            let page = cluster.audit_page(span.start..end, &all, 37, &reading).await.unwrap();
+            events.extend(page.records.into_iter().map(|it| it.stored.event));
+            before = page.before;
         }
+        events.reverse();
+        events.iter().any(&awaited).then_some(events)
     };
-    tokio::time::timeout(PATIENCE, read).await.expect("waited for an audit event")
+    Polling::every_ms(10).until("an audit event", read).await
 }
 
 /// Returns all events so far. A node's events keep their order, so it waits for one more.
@@ -374,12 +367,7 @@ async fn super_user_can_neither_write_nor_shorten_nor_delete_the_audit_log() {
         let config = partition.unwrap().log().config();
         (config.retention_ms, config.retention_bytes)
     };
-    let applied = async {
-        while retention("t").1.is_none() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, applied).await.expect("waited for the new defaults");
+    Polling::DEFAULT.eventually("the new defaults", || retention("t").1.is_some()).await;
     assert_eq!(retention(AUDIT), (Some(Duration::from_secs(86_400)), None));
     node.stop().await;
 }

@@ -7,6 +7,7 @@ use ottla_protocol::messages::incremental_alter_configs::{
 };
 use ottla_protocol::messages::share_group_describe::ShareGroupDescribeRequest;
 use ottla_security::acl::{Operation, ResourceType};
+use ottla_types::testing::Polling;
 
 pub(super) const JSON: &str = "Content-Type: application/json\r\n";
 pub(super) const SMALL: &str = "share.coordinator.state.topic.num.partitions=1\n\
@@ -145,9 +146,11 @@ async fn record_that_did_not_fit_into_a_response_counts_no_delivery() {
             let records = worker.fetch("max_records=9").await;
             assert_eq!(worker.settle("acknowledge", &records).await.0, 200);
             all.extend(deliveries(&records));
-            while !served.ask("GET /api/v1/queues/g", None).await.1.contains(r#""holders":[]"#) {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
+            let released = async || {
+                let queue = served.ask("GET /api/v1/queues/g", None).await.1;
+                queue.contains(r#""holders":[]"#).then_some(())
+            };
+            Polling::every_ms(50).until("nobody to hold a job", released).await;
         }
     };
     tokio::time::timeout(PATIENCE, working).await.expect("waited for all jobs");

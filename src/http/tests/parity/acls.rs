@@ -14,6 +14,7 @@ use ottla_protocol::messages::delete_acls::{DeleteAclsFilter, DeleteAclsRequest}
 use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use ottla_types::Random;
 use ottla_types::random::SeededRandom;
+use ottla_types::testing::Polling;
 
 const ROUTES: &str = include_str!("routes.txt");
 /// What `ottla dlq list --group g` sends.
@@ -206,12 +207,8 @@ async fn changes_denials_and_failed_logins_over_http_are_audited_with_their_user
         serde_json::from_str::<Value>(&response).unwrap()["events"].as_array().unwrap().clone()
     };
     // The node's events keep their order.
-    let has_all = async {
-        while events("principal=guesser&result=failure&operation=HTTP").await.is_empty() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, has_all).await.expect("the event of a failed login");
+    let has_all = async || events("principal=guesser&result=failure&operation=HTTP").await.pop();
+    Polling::every_ms(10).until("the event of a failed login", has_all).await;
     let mut changes = events("principal=user0&result=success").await;
     changes.retain(|it| it["ocsf"]["actor"]["invoked_by"].is_string());
     let found: BTreeSet<&str> =
