@@ -238,7 +238,8 @@ impl HealthProbe {
             (!nodes.is_empty()).then(|| {
                 format!(
                     "waits for a connection from {}: DNS may still have this node's old address there. If that \
-                     lasts, look for a firewall or a wrong address in advertised.listeners",
+                     lasts, look for a firewall, a wrong address in advertised.listeners, or a refused certificate \
+                     or password: this node's log then says 'did not let in'",
                     nodes.join(" and ")
                 )
             })

@@ -273,7 +273,11 @@ impl VouchCall {
         let response =
             response.and_then(|(witness, response)| match witness.node_id == self.node {
                 true => Ok((witness, response)),
-                false => Err(Some(format!("node {} answers there", witness.node_id))),
+                false => Err(Some(format!(
+                    "node {} answers at {}",
+                    witness.node_id,
+                    self.client.target()
+                ))),
             });
         let found =
             response.as_ref().map(|(witness, _)| witness.directory_id).map_err(Clone::clone);
