@@ -34,8 +34,10 @@ RUN cargo build --profile "$PROFILE" --locked --bin ottla && rm -rf src "target/
 FROM dependencies AS build
 ARG PROFILE
 COPY src src
+# Packed relocations save 2.5 MB. They need glibc 2.36, which the image has and other machines may lack.
 RUN touch src/*.rs src/*/lib.rs \
-    && cargo build --profile "$PROFILE" --locked --bin ottla && mv "target/$PROFILE/ottla" /ottla
+    && cargo rustc --profile "$PROFILE" --locked --bin ottla -- -C link-arg=-Wl,-z,pack-relative-relocs \
+    && mv "target/$PROFILE/ottla" /ottla
 
 FROM ${RUN_IMAGE} AS assembly
 COPY deploy/image/packages.txt /src/deploy/image/

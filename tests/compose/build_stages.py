@@ -14,7 +14,7 @@ sys.path.append(str(ROOT / "deploy/packages"))
 import dockerfile
 
 CARGO = """#!/bin/sh
-    [ "$1 $2" = "build --profile" ] || exit 2
+    case "$1 $2" in "build --profile" | "rustc --profile") ;; *) exit 2 ;; esac
     "$CARGO" metadata --locked --format-version 1 >/dev/null || exit
     mkdir -p "target/$3" && cat src/main.rs > "target/$3/ottla"
 """
