@@ -12,7 +12,8 @@
 #   ./scripts/test.sh changed    the crates that a change touches (scripts/changed.sh)
 #   ./scripts/test.sh            what CI runs: format lint scripts unit exports console kafka java packages cluster clients
 #                                tiering schemas deny containers compose
-#   ./scripts/test.sh long       what takes hours: seeds planted soak takeover mirror docs kubernetes installs modules kafka_suite
+#   ./scripts/test.sh long       what takes hours: seeds planted soak drills takeover mirror docs kubernetes installs modules
+#                                kafka_suite
 #   ./scripts/test.sh NAME...    only these parts
 set -uo pipefail
 cd "$(dirname "$0")/.."
@@ -23,7 +24,7 @@ export CARGO_TERM_COLOR=${CARGO_TERM_COLOR:-never}
 quick=(format lint scripts)
 left_lane=(unit exports console kafka java packages)
 right_lane=(cluster clients tiering schemas deny containers compose)
-long=(seeds planted soak takeover mirror docs kubernetes installs modules kafka_suite)
+long=(seeds planted soak drills takeover mirror docs kubernetes installs modules kafka_suite)
 known=("${quick[@]}" "${left_lane[@]}" "${right_lane[@]}" "${long[@]}")
 case ${1:-} in
   changed) shift; exec ./scripts/changed.sh "$@" ;;
@@ -137,6 +138,19 @@ deny() {
 
 # Seeds that nobody has chosen.
 seeds() { ./scripts/sim.sh --minutes "${SIM_MINUTES:-120}"; }
+
+# Those programs of bench.sh that pass or fail.
+drills() {
+  need_java drills go
+  need_package ip drills iproute2 && need_package nft drills nftables || return 99
+  local failed=0 drill
+  for drill in drill_outage 'drill_outage --kill --cut' drill_firewall drill_queues drill_streams kafka_tools http_memory; do
+    say "$drill"
+    # shellcheck disable=SC2086 # a name and its options
+    ./scripts/bench.sh $drill || { echo "$drill: FAILED"; failed=1; }
+  done
+  return $failed
+}
 
 planted() { ./scripts/planted.sh; }
 soak() { ./tests/soak/run.sh; }

@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, planted, soak, takeover, mirror, docs, kubernetes, installs, modules, kafka_suite]
+        part: [seeds, planted, soak, drills, takeover, mirror, docs, kubernetes, installs, modules, kafka_suite]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:
