@@ -126,7 +126,8 @@ def steady(text: str) -> str:
     """The text without what changes from run to run."""
     for pattern, replacement in VOLATILE:
         text = pattern.sub(replacement, text)
-    return text
+    # Kafka's order of them changes with each start of a JVM.
+    return re.sub(r"(?<=Valid states are: ).*", lambda found: ", ".join(sorted(found[0].split(", "))), text)
 
 
 def in_order(text: str) -> list[str]:
