@@ -409,8 +409,10 @@ async fn idle() {
         });
         let group = format!("idle-{}", IDLE_GROUPS - 1);
         let (node, connection) = coordinator(&nodes, &group).await;
-        let served = async || fetch(&connection, &group).await.filter(|offset| *offset == 1);
-        Polling::every_ms(2).until(&format!("the offsets of {group}"), served).await;
+        while fetch(&connection, &group).await != Some(1) {
+            assert!(killed.elapsed() < PATIENCE, "no offsets of {group} after {PATIENCE:?}");
+            tokio::time::sleep(Duration::from_millis(2)).await;
+        }
         let gap = killed.elapsed();
         println!(
             "coordinator {victim} killed: {node} leads after {} ms at most, serves the groups after {} ms; \

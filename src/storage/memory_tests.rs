@@ -1,8 +1,9 @@
 //! The memory of the process, with the binary's allocator.
 #![allow(clippy::unwrap_used)]
 
+use std::time::{Duration, Instant};
+
 use crate::{Catalog, CatalogBatch, SledCatalog, ThreadOffload, offload};
-use ottla_types::testing::Polling;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -57,7 +58,10 @@ async fn idle_thread_gives_back_what_it_has_freed_and_takes_the_next_job() {
         let blocks = offload(&pool, || vec![vec![7_u8; 500]; 100_000]).await.unwrap();
         assert!(kilobytes() > before + 40_000);
         offload(&pool, || drop(blocks)).await.unwrap();
-        let is_given_back = || kilobytes() <= before + 5_000;
-        Polling::every_ms(100).eventually("the memory to go back", is_given_back).await;
+        let deadline = Instant::now() + Duration::from_secs(60);
+        while kilobytes() > before + 5_000 {
+            assert!(Instant::now() < deadline, "{} kB stay", kilobytes() - before);
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
     }
 }

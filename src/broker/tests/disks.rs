@@ -264,11 +264,14 @@ async fn replica_on_a_full_disk_is_created_once_there_is_space() {
     }
     assert!(responses.contains(&ErrorCode::KafkaStorageError), "{responses:?}");
     machine.two.set_capacity(None);
-    for partition in 0..4 {
-        let made =
-            async || (produce(&connection, partition).await == ErrorCode::None).then_some(());
-        Polling::every_ms(20).until("all replicas to be made", made).await;
-    }
+    let made = async {
+        for partition in 0..4 {
+            while produce(&connection, partition).await != ErrorCode::None {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        }
+    };
+    tokio::time::timeout(PATIENCE, made).await.expect("waited for all replicas to be made");
     node.stop().await;
 }
 
