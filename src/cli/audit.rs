@@ -11,6 +11,7 @@ use anyhow::Context;
 use clap::Args;
 
 use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::output::{self, escaped};
 use crate::timeline::line;
 use ottla_client::audit::AuditRecord;
 use ottla_client::options::ConsumerOptions;
@@ -18,7 +19,6 @@ use ottla_client::{ClientFailure, Cluster, ClusterOptions};
 use ottla_metadata::topic_name::AUDIT;
 use ottla_security::audit::{AuditFilter, AuditResult, Category};
 use ottla_types::datetime::parse_datetime;
-use ottla_types::text::printable;
 use ottla_types::{ErrorCode, Offset, TimestampMs};
 
 /// The interval at which `--follow` asks for new events.
@@ -181,7 +181,7 @@ fn explained<T>(read: Result<T, ClientFailure>) -> anyhow::Result<T> {
 }
 
 fn print(records: &[AuditRecord], as_json: bool) -> std::io::Result<()> {
-    let mut out = std::io::stdout().lock();
+    let mut out = output::stdout();
     for AuditRecord { stored, json, .. } in records {
         let event = &stored.event;
         let result = if event.category == Category::Gap { "GAP" } else { event.result.name() };
@@ -191,15 +191,6 @@ fn print(records: &[AuditRecord], as_json: bool) -> std::io::Result<()> {
         }
     }
     out.flush()
-}
-
-/// The same JSON, safe for a terminal: its encoder leaves some control characters as they are.
-fn escaped(json: &str) -> String {
-    let escaped = json.chars().map(|it| match it.to_string() {
-        text if printable(&text) == text => text,
-        _ => format!("\\u{:04x}", u32::from(it)),
-    });
-    escaped.collect()
 }
 
 #[cfg(test)]

@@ -6,8 +6,10 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use clap::Args;
+use serde_json::{Value, json};
 
 use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::output::{self, json_text};
 use ottla_client::options::Endpoints;
 use ottla_client::{ClientFailure, Cluster, ClusterOptions};
 use ottla_net::transport::HostPort;
@@ -21,6 +23,9 @@ pub struct BrokerApiVersionsArgs {
     connection: ConnectionArgs,
     #[command(flatten)]
     config_file: CommandConfigArgs,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
 }
 
 pub(super) async fn run(args: BrokerApiVersionsArgs) -> anyhow::Result<ExitCode> {
@@ -29,23 +34,33 @@ pub(super) async fn run(args: BrokerApiVersionsArgs) -> anyhow::Result<ExitCode>
     let servers = args.connection.servers(&properties)?;
     let options = ClusterOptions::from_properties(&servers, "ottla-api-versions", &properties)?;
     let cluster = connect(options).await?;
-    let text = of_all(&cluster, Endpoints::Brokers).await?;
-    std::io::stdout().write_all(text.as_bytes())?;
+    let text = of_all(&cluster, Endpoints::Brokers, args.json).await?;
+    output::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 
 /// Lists the versions of every node of that kind.
-pub(super) async fn of_all(cluster: &Cluster, endpoints: Endpoints) -> anyhow::Result<String> {
-    let mut text = String::new();
+pub(super) async fn of_all(
+    cluster: &Cluster,
+    endpoints: Endpoints,
+    as_json: bool,
+) -> anyhow::Result<String> {
+    let (mut text, mut values) = (String::new(), Vec::new());
     for node in cluster.describe_cluster(endpoints, false).await?.brokers {
         let name = name(&node);
         let address = u16::try_from(node.port).map(|port| HostPort::new(&*node.host, port))?;
-        match api_versions(cluster, &address).await {
+        let ranges = api_versions(cluster, &address).await;
+        let apis = ranges.iter().flatten().map(|&(key, min, max)| {
+            json!({"key": key, "name": ApiKey::from_i16(key).map(|api| api.name()), "min_version": min, "max_version": max})
+        });
+        let error = ranges.as_ref().err().map(ToString::to_string);
+        values.push(json!({"id": node.broker_id, "address": address.to_string(), "apis": Value::from_iter(apis), "error": error}));
+        match ranges {
             Ok(ranges) => writeln!(text, "{name} -> {}", listing(&ranges))?,
             Err(failure) => writeln!(text, "{name} -> ERROR: {failure}")?,
         }
     }
-    Ok(text)
+    Ok(if as_json { json_text(&values.into()) } else { text })
 }
 
 /// An API key, and the lowest and highest version of it that a broker supports.

@@ -7,9 +7,11 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use serde_json::json;
 
 use crate::broker_api_versions;
 use crate::connection::NodesArgs;
+use crate::output::{self, json_text};
 use ottla_client::options::Endpoints;
 use ottla_protocol::messages::describe_cluster::DescribeClusterResponse;
 use ottla_types::NodeId;
@@ -26,12 +28,19 @@ pub struct ClusterArgs {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Subcommand)]
 enum Action {
     /// Show the cluster's id
-    ClusterId,
+    ClusterId {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
     /// Show where the nodes are reached
     ListEndpoints {
         /// Also list fenced brokers
         #[arg(long)]
         include_fenced_brokers: bool,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
     },
     /// Permanently remove a stopped broker
     Unregister {
@@ -49,15 +58,26 @@ enum Action {
         id: i32,
     },
     /// Show which requests each node understands, in which versions
-    ApiVersions,
+    ApiVersions {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
 }
 
 pub(super) async fn run(args: ClusterArgs) -> anyhow::Result<ExitCode> {
     let (cluster, endpoints) = args.nodes.connect("ottla-cluster").await?;
     let text = match args.action {
-        Action::ClusterId => format!("Cluster ID: {}\n", cluster.cluster_id(endpoints).await?),
-        Action::ListEndpoints { include_fenced_brokers } => {
-            table(&cluster.describe_cluster(endpoints, include_fenced_brokers).await?, endpoints)
+        Action::ClusterId { json } => match cluster.cluster_id(endpoints).await? {
+            id if json => json_text(&json!({"cluster_id": id})),
+            id => format!("Cluster ID: {id}\n"),
+        },
+        Action::ListEndpoints { include_fenced_brokers, json } => {
+            let response = cluster.describe_cluster(endpoints, include_fenced_brokers).await?;
+            let nodes = response.brokers.iter().map(|it| {
+                json!({"id": it.broker_id, "host": &*it.host, "port": it.port, "rack": it.rack.as_deref(), "fenced": it.is_fenced})
+            });
+            if json { json_text(&nodes.collect()) } else { table(&response, endpoints) }
         }
         Action::Unregister { id, force } => {
             unregister::run(&cluster, endpoints, NodeId(id), force).await?
@@ -66,9 +86,11 @@ pub(super) async fn run(args: ClusterArgs) -> anyhow::Result<ExitCode> {
             cluster.unregister_controller(NodeId(id)).await?;
             format!("Controller {id} is no longer registered.\n")
         }
-        Action::ApiVersions => broker_api_versions::of_all(&cluster, endpoints).await?,
+        Action::ApiVersions { json } => {
+            broker_api_versions::of_all(&cluster, endpoints, json).await?
+        }
     };
-    std::io::stdout().write_all(text.as_bytes())?;
+    output::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -6,6 +6,8 @@ use std::process::ExitCode;
 use clap::Args;
 use clap_complete::Shell;
 
+use crate::output;
+
 /// Print completions for your shell
 #[derive(Debug, Clone, Args)]
 pub struct CompletionsArgs {
@@ -17,6 +19,6 @@ pub struct CompletionsArgs {
 pub(super) fn run(args: &CompletionsArgs, mut line: clap::Command) -> anyhow::Result<ExitCode> {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut line, "ottla", &mut script);
-    std::io::stdout().lock().write_all(&script)?;
+    output::raw_stdout().write_all(&script)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -23,7 +23,7 @@ use ottla_client::shares::consumer::{
 };
 use ottla_types::TopicName;
 use ottla_types::random::SystemRandom;
-use ottla_types::text::printable;
+use ottla_types::text::{printable, shell_option};
 
 /// Kafka's name for the group and for the client, if the user gives none.
 const DEFAULT_NAME: &str = "console-share-consumer";
@@ -126,7 +126,10 @@ impl ConsoleShareConsumerArgs {
         for (key, instead) in REFUSED_SETTINGS {
             let Some(value) = properties.get(key) else { continue };
             let mend = instead.map(|it| {
-                format!("; use 'ottla configs --alter --group {group} --add-config {it}={value}'")
+                format!(
+                    "; use 'ottla configs --alter {} --add-config {it}={value}'",
+                    shell_option("--group", group)
+                )
             });
             bail!("[{key}] cannot be set when using a share group{}", mend.unwrap_or_default());
         }

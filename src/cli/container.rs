@@ -9,6 +9,7 @@ use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use rustix::process::{getegid, geteuid};
 
+use crate::output;
 use ottla_config::BrokerConfig;
 use ottla_config::kafka_environment::Container;
 use ottla_storage::read_text;
@@ -80,7 +81,7 @@ pub(super) fn announce_readiness(node_id: NodeId) {
          Checking need to trigger auto leader balancing\n"
     );
     // If stdout is closed, nobody waits.
-    let _ = std::io::stdout().write_all(lines.as_bytes());
+    let _ = output::stdout().write_all(lines.as_bytes());
 }
 
 #[cfg(test)]

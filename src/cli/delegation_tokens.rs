@@ -8,9 +8,11 @@ use anyhow::{Context, bail};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use clap::{ArgGroup, Args};
+use serde_json::{Value, json};
 
 use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
 use crate::date_format::DateFormat;
+use crate::output::{self, json_text};
 use ottla_client::tokens::KnownToken;
 use ottla_client::{ClientFailure, Cluster, ClusterOptions};
 use ottla_types::text::printable;
@@ -40,6 +42,9 @@ pub struct DelegationTokensArgs {
     #[arg(long, conflicts_with_all = ["hmac", "max_life_time_period", "renew_time_period", "expiry_time_period"])]
     describe: bool,
 
+    /// Print JSON, with --describe
+    #[arg(long, conflicts_with_all = ["create", "renew", "expire"])]
+    json: bool,
     /// With --create: for whom, instead of yourself; with --describe: whose tokens. As User:ada
     #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
     owner_principal: Vec<String>,
@@ -94,7 +99,7 @@ pub(super) async fn run(args: DelegationTokensArgs) -> anyhow::Result<ExitCode> 
         ClusterOptions::from_properties(&servers, "ottla-delegation-tokens", &properties)?;
     let cluster = connect(options).await?;
     let text = hinted(act(&args, &cluster).await)?;
-    std::io::stdout().write_all(text.as_bytes())?;
+    output::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -109,6 +114,9 @@ async fn act(args: &DelegationTokensArgs, cluster: &Cluster) -> Result<String, C
     }
     let Some(password) = &args.hmac else {
         let tokens = cluster.describe_tokens(&args.owner_principal).await?;
+        if args.json {
+            return Ok(json_text(&tokens.iter().map(to_json).collect()));
+        }
         return Ok(format!("Total number of tokens : {}\n{}", tokens.len(), table(&tokens)));
     };
     let typed = &password.typed;
@@ -141,6 +149,13 @@ fn hinted(outcome: Result<String, ClientFailure>) -> anyhow::Result<String> {
         _ => return Ok(outcome?),
     };
     outcome.context(hint)
+}
+
+fn to_json(token: &KnownToken) -> Value {
+    json!({
+        "token_id": token.id, "hmac": BASE64.encode(&token.password), "owner": token.owner, "requester": token.requester,
+        "renewers": token.renewers, "issued_ms": token.issued_at, "expires_ms": token.expires_at, "max_ms": token.ends_at,
+    })
 }
 
 /// Lists tokens as Kafka does.

@@ -12,6 +12,7 @@ use serde::Deserialize;
 use serde_json::error::Category;
 
 use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::output;
 use ottla_client::ClusterOptions;
 use ottla_client::deletions::Deleted;
 use ottla_types::{Offset, TopicPartition};
@@ -42,7 +43,7 @@ pub(super) async fn run(args: DeleteRecordsArgs) -> anyhow::Result<ExitCode> {
     let cluster = connect(options).await?;
     println!("Executing records delete operation");
     let deleted = cluster.delete_records(&offsets).await?;
-    let mut out = BufWriter::new(std::io::stdout());
+    let mut out = BufWriter::new(output::stdout());
     out.write_all(report(&deleted).as_bytes())?;
     out.flush()?;
     let all_done = deleted.values().all(Result::is_ok);

@@ -146,6 +146,10 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
             "ottla dlq redrive --group workers --search timeout",
             "ottla dlq redrive --group workers --all --rate 500 --execute",
         ],
+        "import" => &[
+            "ottla import --topic orders orders.jsonl",
+            "ottla import --topic orders-copy --by-key --new-timestamps orders.csv",
+        ],
         "dump-log" => &[
             "ottla dump-log --files ottla-data/broker-1/orders-0",
             "ottla dump-log --files ottla-data/broker-1/orders-0/00000000000000000000.log --print-data-log",

@@ -7,9 +7,11 @@ use std::process::ExitCode;
 
 use anyhow::{anyhow, bail};
 use clap::{Args, Subcommand};
+use serde_json::{Value, json};
 
 use crate::connection::NodesArgs;
 use crate::kafka_name;
+use crate::output::{self, json_text};
 use ottla_client::features::{Direction, Features};
 use ottla_kraft as kraft;
 use ottla_metadata::features::{
@@ -38,6 +40,9 @@ enum Action {
         /// The node to ask; otherwise any
         #[arg(long, value_name = "ID")]
         node_id: Option<i32>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
     },
     /// Raise features: what is new in a release is used from then on
     Upgrade(Levels),
@@ -99,9 +104,10 @@ pub(super) async fn run(args: FeaturesArgs) -> anyhow::Result<ExitCode> {
             return print(&mapping(release_version.as_deref())?);
         }
         Action::FeatureDependencies { feature } => return print(&dependencies(feature)?),
-        Action::Describe { node_id } => {
+        Action::Describe { node_id, json } => {
             let (cluster, _) = args.nodes.connect(CLIENT).await?;
-            return print(&table(&cluster.features(node_id.map(NodeId)).await?));
+            let features = cluster.features(node_id.map(NodeId)).await?;
+            return print(&if *json { json_text(&to_json(&features)) } else { table(&features) });
         }
         Action::Upgrade(levels) => (levels.named("upgrade")?, Change::upgrade(levels.dry_run)),
         Action::Downgrade { levels, r#unsafe } => {
@@ -128,8 +134,18 @@ pub(super) async fn run(args: FeaturesArgs) -> anyhow::Result<ExitCode> {
 }
 
 fn print(text: &str) -> anyhow::Result<ExitCode> {
-    std::io::stdout().write_all(text.as_bytes())?;
+    output::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
+}
+
+fn to_json(features: &Features) -> Value {
+    let all = features.all.iter().map(|(name, it)| {
+        json!({
+            "feature": name, "level": it.level, "level_name": level_name(name, it.level), "min_level": it.min, "max_level": it.max,
+            "epoch": features.epoch,
+        })
+    });
+    all.collect()
 }
 
 /// Formats the features as Kafka does.

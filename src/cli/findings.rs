@@ -7,6 +7,7 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use parking_lot::Mutex;
 
+use crate::output;
 use ottla_types::text::printable;
 use ottla_types::{Clock, Monotonic};
 
@@ -20,7 +21,7 @@ const LINE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Writes to stdout. If nobody reads on, as after `| head`, the exit code still tells the outcome.
 pub(super) fn print(text: &str) -> io::Result<()> {
-    match io::stdout().write_all(text.as_bytes()) {
+    match output::stdout().write_all(text.as_bytes()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         outcome => outcome,
     }

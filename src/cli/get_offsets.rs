@@ -7,8 +7,10 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 use clap::Args;
+use serde_json::json;
 
 use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::output::{self, print_json};
 use crate::topics::TopicFilter;
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::{ClusterOptions, Metadata};
@@ -35,6 +37,9 @@ pub struct GetOffsetsArgs {
     /// earliest-pending-upload (-6), or that of the first record since a time in milliseconds since 1970
     #[arg(long, value_name = "TIME", default_value = "latest", allow_hyphen_values = true, value_parser = parse_time)]
     time: LogPoint,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
     /// Leave internal topics out
     #[arg(long)]
     exclude_internal_topics: bool,
@@ -57,7 +62,14 @@ pub(super) async fn run(args: GetOffsetsArgs) -> anyhow::Result<ExitCode> {
         );
     }
     let offsets = cluster.log_offsets(&wanted, args.time, false).await?;
-    let mut out = BufWriter::new(std::io::stdout());
+    if args.json {
+        let values = offsets.iter().map(
+            |(it, offset)| json!({"topic": it.topic, "partition": it.partition, "offset": offset}),
+        );
+        print_json(&values.collect())?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let mut out = BufWriter::new(output::stdout());
     for (TopicPartition { topic, partition }, offset) in offsets {
         writeln!(out, "{topic}:{partition}:{offset}")?;
     }

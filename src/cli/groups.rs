@@ -5,8 +5,10 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
+use serde_json::json;
 
 use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::output::{self, json_text};
 use ottla_client::ClusterOptions;
 use ottla_client::groups::listing::AnyGroup;
 use ottla_protocol::consumer_protocol::CONSUMER;
@@ -22,6 +24,9 @@ pub struct GroupsArgs {
     /// List the groups
     #[arg(long, required = true)]
     list: bool,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
     /// Only groups of this type
     #[arg(long, value_name = "TYPE", ignore_case = true)]
     group_type: Option<GroupType>,
@@ -56,7 +61,9 @@ pub(super) async fn run(args: GroupsArgs) -> anyhow::Result<ExitCode> {
     let cluster = connect(options).await?;
     let mut groups = cluster.list_all_groups().await?;
     groups.retain(|group| args.matches(group));
-    std::io::stdout().write_all(table(&groups).as_bytes())?;
+    let values = groups.iter().map(|it| json!({"group": it.group_id, "type": it.group_type.to_lowercase(), "protocol": it.protocol, "state": it.state}));
+    let text = if args.json { json_text(&values.collect()) } else { table(&groups) };
+    output::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 

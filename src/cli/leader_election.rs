@@ -12,6 +12,7 @@ use serde::Deserialize;
 
 use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
 use crate::kafka_name;
+use crate::output;
 use ottla_client::ClusterOptions;
 use ottla_client::admin::{Elected, Election};
 use ottla_types::{ErrorCode, TopicPartition};
@@ -67,7 +68,7 @@ pub(super) async fn run(args: LeaderElectionArgs) -> anyhow::Result<ExitCode> {
     let cluster = connect(options).await?;
     let elected = cluster.elect_leaders(election, partitions.as_ref()).await?;
     let (text, failed) = report(election, &elected);
-    std::io::stdout().write_all(text.as_bytes())?;
+    output::stdout().write_all(text.as_bytes())?;
     if failed > 0 {
         bail!("{failed} replica(s) could not be elected");
     }

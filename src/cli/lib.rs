@@ -4,17 +4,21 @@
 //!   [`console_consumer`], [`console_share_consumer`], [`consumer_groups`], [`share_groups`],
 //!   [`streams_groups`], [`producer_perf`], [`consumer_perf`],
 //!   [`metadata_quorum`], [`broker_api_versions`], [`delete_records`], [`get_offsets`], [`groups`],
-//!   [`leader_election`], [`transactions`], [`schemas`], [`features`], [`cluster`], [`dlq`], [`dump_log`], [`log_dirs`], [`timeline`],
+//!   [`leader_election`], [`transactions`], [`schemas`], [`features`], [`cluster`], [`dlq`], [`import`], [`dump_log`], [`log_dirs`], [`timeline`],
 //!   [`storage`], [`takeover`], [`mirror`], [`remote`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`kubernetes`], [`completions`], [`manual`]
 //! - [`connection`]: flags that tools have in common; [`search_args`]: those that search records;
 //!   [`known_cluster`]: where replicas lie; [`missing_topic`]: their warning of a missing
 //!   topic; [`examples`]: the end of each command's help; [`kafka_name`]: support for calling tools
-//!   by Kafka's names; [`container`]: a node in the place of Kafka's container
-//! - [`perf`], [`date_format`], [`findings`], [`table`], [`quorum_table`]: formatting of output only
+//!   by Kafka's names; [`spelling`]: other spellings of options; [`container`]: a node in the place of Kafka's container
+//! - [`perf`], [`date_format`], [`findings`], [`table`], [`quorum_table`], [`group_json`]: formatting of output only;
+//!   [`output`]: where it goes
 //!
 //! Output goes to stdout as Kafka prints it. An error is one line on stderr that begins with
 //! `Error: ` and says what to do, and the exit code is 1. (An invalid configuration has one line
 //! per fault.) If the reader of stdout goes away, that is no error.
+
+#[macro_use]
+mod output;
 
 mod acls;
 mod audit;
@@ -41,8 +45,10 @@ mod examples;
 mod features;
 mod findings;
 mod get_offsets;
+mod group_json;
 mod groups;
 mod health;
+mod import;
 mod kafka_name;
 mod known_cluster;
 mod kubernetes;
@@ -60,6 +66,7 @@ mod remote;
 mod schemas;
 mod search_args;
 mod share_groups;
+mod spelling;
 mod storage;
 mod streams_groups;
 mod table;
@@ -108,9 +115,9 @@ enum Command {
     Acls(acls::AclsArgs),
     #[command(alias = "kafka-delegation-tokens")]
     DelegationTokens(delegation_tokens::DelegationTokensArgs),
-    #[command(alias = "kafka-console-producer")]
+    #[command(alias = "kafka-console-producer", visible_alias = "produce")]
     ConsoleProducer(console_producer::ConsoleProducerArgs),
-    #[command(alias = "kafka-console-consumer")]
+    #[command(alias = "kafka-console-consumer", visible_alias = "consume")]
     ConsoleConsumer(console_consumer::ConsoleConsumerArgs),
     #[command(alias = "kafka-consumer-groups")]
     ConsumerGroups(consumer_groups::ConsumerGroupsArgs),
@@ -151,6 +158,7 @@ enum Command {
     Mirror(mirror::MirrorArgs),
     Remote(remote::RemoteArgs),
     Dlq(dlq::DlqArgs),
+    Import(import::ImportArgs),
     #[command(alias = "kafka-dump-log")]
     DumpLog(dump_log::DumpLogArgs),
     #[command(alias = "kafka-log-dirs")]
@@ -186,10 +194,15 @@ pub fn run(args: Vec<OsString>) -> ExitCode {
     }
 }
 
-/// Like [`Cli::try_parse_from`], but with examples in each command's help.
+/// Like [`Cli::try_parse_from`], but with examples in each command's help, and with other spellings.
 fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
     let mut line = examples::attach(Cli::command());
-    let mut matches = line.try_get_matches_from_mut(args)?;
+    let mut matches = match line.try_get_matches_from_mut(args) {
+        Err(error) if error.use_stderr() => {
+            line.try_get_matches_from_mut(spelling::respelled(Cli::command(), args))?
+        }
+        matches => matches?,
+    };
     Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut line))
 }
 
@@ -227,6 +240,7 @@ async fn execute(command: Command) -> anyhow::Result<ExitCode> {
         Command::Mirror(args) => mirror::run(args).await,
         Command::Remote(args) => remote::run(args).await,
         Command::Dlq(args) => dlq::run(args).await,
+        Command::Import(args) => import::run(args).await,
         Command::DumpLog(args) => dump_log::run(&args),
         Command::LogDirs(args) => log_dirs::run(args).await,
         Command::Audit(args) => audit::run(args).await,
@@ -263,7 +277,7 @@ fn report_parse_error(error: &clap::Error, command: &str) -> ExitCode {
     match error.kind() {
         ErrorKind::DisplayVersion if kafka_name::is_used() => {
             // If stdout is closed, there is nobody to tell.
-            let _ = writeln!(io::stdout(), "{}", kafka_name::version());
+            let _ = writeln!(output::stdout(), "{}", kafka_name::version());
             ExitCode::SUCCESS
         }
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {

@@ -9,6 +9,7 @@ use clap::{Args, Command};
 use clap_mangen::Man;
 
 use crate::examples;
+use crate::output;
 
 /// Print a manual page, or write all of them to a directory
 #[derive(Debug, Clone, Args)]
@@ -33,7 +34,7 @@ pub(super) fn run(args: &ManArgs, mut line: Command) -> anyhow::Result<ExitCode>
                 None => bail!("there is no command '{name}'; 'ottla --help' lists them"),
             },
         };
-        io::stdout().lock().write_all(&page(command)?)?;
+        output::raw_stdout().write_all(&page(command)?)?;
         return Ok(ExitCode::SUCCESS);
     };
     std::fs::create_dir_all(directory)

@@ -2,6 +2,8 @@
 
 use std::io::{self, Write};
 
+use serde_json::{Value, json};
+
 use ottla_types::{DirectoryId, NodeId, Offset, TimestampMs};
 
 /// The metadata quorum as its leader describes it.
@@ -29,6 +31,23 @@ pub(super) struct Member {
 impl Quorum {
     fn leader_member(&self) -> Option<&Member> {
         self.voters.iter().find(|voter| voter.node == self.leader)
+    }
+
+    pub(super) fn to_json(&self) -> Value {
+        let known = |time: TimestampMs| Some(time).filter(|time| time.0 >= 0);
+        let member = |it: &Member| {
+            json!({
+                "id": it.node, "directory_id": it.directory.to_string(), "endpoints": it.endpoints, "log_end_offset": it.log_end,
+                "lag": self.leader_member().map(|leader| leader.log_end.since(it.log_end)),
+                "last_fetch_ms": known(it.last_fetch), "last_caught_up_ms": known(it.last_caught_up),
+            })
+        };
+        let [voters, observers] =
+            [&self.voters, &self.observers].map(|all| Value::from_iter(all.iter().map(member)));
+        json!({
+            "cluster_id": self.cluster_id, "leader_id": self.leader, "leader_epoch": self.leader_epoch,
+            "high_watermark": self.high_watermark, "voters": voters, "observers": observers,
+        })
     }
 
     /// Prints the output of `--status`.

@@ -10,6 +10,7 @@ use clap::{ArgGroup, Args};
 use rustix::fs::{Access, access};
 use rustix::process::geteuid;
 
+use crate::output;
 use crate::storage::node::NodeArgs;
 use crate::{container, one_line};
 use ottla_config::BrokerConfig;
@@ -59,7 +60,7 @@ pub(super) fn run(args: &TakeoverArgs) -> anyhow::Result<ExitCode> {
         (false, false) => discard(&config, &seams, args.dry_run)?,
     };
     for line in lines {
-        writeln!(std::io::stdout(), "{}", one_line(&line))?;
+        writeln!(output::stdout(), "{}", one_line(&line))?;
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use clap::Args;
+use serde_json::json;
 
 use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::output::{self, escaped};
 use ottla_client::timeline::{Follower, TimelinePage, TimelinePart, TimelineTopicState};
 use ottla_client::{ClientFailure, Cluster, ClusterOptions};
 use ottla_protocol::own::describe_timeline::DescribedEvent;
@@ -33,6 +35,9 @@ pub struct TimelineArgs {
     /// List only the newest COUNT events
     #[arg(long, value_name = "COUNT", default_value_t = 50)]
     limit: usize,
+    /// Print each event as a line of JSON
+    #[arg(long)]
+    json: bool,
     /// Do not end, and print new events as they happen
     #[arg(long, short)]
     follow: bool,
@@ -59,8 +64,9 @@ pub(super) async fn run(args: TimelineArgs) -> anyhow::Result<ExitCode> {
     }
     let mut last = fetched.events.last().map_or(0, |event| event.facts.id);
     let now = cluster.clock().wall();
-    let leaders = fetched.leaders_now.iter().map(|sentence| line(now, sentence));
-    print(lines(&fetched.events).chain(leaders))?;
+    let leaders =
+        fetched.leaders_now.iter().filter(|_| !args.json).map(|sentence| line(now, sentence));
+    print(lines(&fetched.events, args.json).chain(leaders))?;
     if !args.follow {
         return Ok(ExitCode::SUCCESS);
     }
@@ -73,7 +79,7 @@ pub(super) async fn run(args: TimelineArgs) -> anyhow::Result<ExitCode> {
         match follower.poll(&cluster, page(PAGE), topic).await {
             Ok(events) => {
                 is_lost = false;
-                print(lines(&events))?;
+                print(lines(&events, args.json))?;
             }
             Err(failure) => {
                 if !std::mem::replace(&mut is_lost, true) {
@@ -111,7 +117,7 @@ fn page(wanted: usize) -> i32 {
 }
 
 fn print(lines: impl Iterator<Item = String>) -> anyhow::Result<()> {
-    let mut out = std::io::stdout().lock();
+    let mut out = output::stdout();
     for line in lines {
         writeln!(out, "{line}")?;
     }
@@ -119,8 +125,13 @@ fn print(lines: impl Iterator<Item = String>) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn lines(events: &[DescribedEvent]) -> impl Iterator<Item = String> + '_ {
-    events.iter().map(|event| line(TimestampMs(event.facts.at_ms), &event.sentence))
+fn lines(events: &[DescribedEvent], as_json: bool) -> impl Iterator<Item = String> + '_ {
+    events.iter().map(move |DescribedEvent { facts, sentence }| match as_json {
+        true => escaped(
+            &json!({"id": facts.id, "time_ms": facts.at_ms, "text": &**sentence}).to_string(),
+        ),
+        false => line(TimestampMs(facts.at_ms), sentence),
+    })
 }
 
 /// Times are in UTC, like those in the sentences, which are the same for every reader.

@@ -17,9 +17,10 @@
 //! - [`remote_logs`]: what lies in remote storage
 //! - [`timeline`]: the events in the cluster; [`audit`]: the audit log
 //! - [`log_offsets`]: the start and end offsets of logs, and offsets by time; [`log_dirs`]: their
-//!   directories; [`log_sizes`]: their sizes
+//!   directories; [`log_sizes`]: their sizes; [`offset_lookups`]: what lies at given offsets
 //! - [`reassignments`]: gives partitions other replicas; [`throttles`]: limits the copying for that
-//! - [`reading`]: reads some records from an offset of a log; [`copying`]: copies a topic to another
+//! - [`reading`]: reads some records from an offset of a log; [`copying`]: copies a topic to another;
+//!   [`import`]: writes an export to one
 //! - [`producer`]: batches, partitions, acknowledgements, idempotence
 //! - [`consumer`]: fetches from assigned partitions; [`consumed`]: the records that it returns
 //! - [`memory`]: limits the memory of many consumers together
@@ -44,12 +45,14 @@ pub mod description;
 mod error;
 pub mod features;
 pub mod groups;
+pub mod import;
 pub mod log_dirs;
 pub mod log_offsets;
 pub mod log_sizes;
 pub mod memory;
 mod metadata;
 pub mod mirrors;
+pub mod offset_lookups;
 pub mod options;
 pub mod partitioner;
 pub mod producer;

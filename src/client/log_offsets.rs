@@ -189,7 +189,7 @@ impl Cluster {
     }
 }
 
-fn request(
+pub(crate) fn request(
     partitions: &[(TopicPartition, LeaderEpoch)],
     point: LogPoint,
     is_read_committed: bool,

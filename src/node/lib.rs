@@ -11,7 +11,7 @@
 //! - [`background`]: tasks that run without a request
 //! - [`logging`]: the node's own log; [`activity`]: its traffic of the last half hour
 //! - [`history`]: writes and reads the rebalances of groups
-//! - [`search`]: searches logs for records
+//! - [`search`]: searches logs for records; [`offset_lookups`]: what lies at given offsets
 //! - [`schemas`]: the schema registry's state, and its changes
 //! - [`auto_create`], [`reported_deletions`]: topics that are created on first use; [`producer_ids`]: ids for idempotent
 //!   producers
@@ -41,6 +41,7 @@ pub mod directories;
 pub mod gate;
 pub mod history;
 pub mod logging;
+pub mod offset_lookups;
 pub mod open_files;
 pub mod own_client;
 pub mod producer_ids;

@@ -11,7 +11,7 @@ use tokio::sync::Mutex;
 use ottla_log::{Log, ReadError};
 use ottla_record::{Batch, Batches, Record, RecordError, Search, TimestampType, batches};
 use ottla_storage::{Offload, offload};
-use ottla_types::{Clock, ErrorCode, Monotonic, Offset};
+use ottla_types::{Clock, ErrorCode, Monotonic, Offset, TimestampMs};
 
 /// The bytes read at a time. That takes well below a millisecond if they are cached.
 const READ_BYTES: usize = 1 << 20;
@@ -38,6 +38,8 @@ pub struct Found {
     pub scanned_bytes: usize,
     /// The number of records that were searched.
     pub scanned_records: usize,
+    /// The greatest timestamp of the first batch with records that was searched, and the first one of the last.
+    pub timestamps: Option<(TimestampMs, TimestampMs)>,
 }
 
 /// The reason why a slice failed.
@@ -90,6 +92,11 @@ impl Searches {
     pub fn new(offload: Arc<dyn Offload>, clock: Arc<dyn Clock>) -> Searches {
         let rested = Mutex::new(clock.monotonic());
         Searches { offload, clock, rested }
+    }
+
+    /// Where searches read logs.
+    pub fn offload(&self) -> Arc<dyn Offload> {
+        Arc::clone(&self.offload)
     }
 
     /// Searches a slice of `log`. It ends early at records that are on their way from remote storage, and fails with
@@ -213,6 +220,12 @@ impl Scan {
     /// Searches a batch. Returns false if there was no room for all of its matches.
     fn look_through(&mut self, batch: &Batch) -> Result<bool, RecordError> {
         let stamps = batch.header.timestamp_type();
+        if !batch.header.is_control() {
+            let (max, base) = (batch.header.max_timestamp, batch.header.base_timestamp);
+            let first = self.found.timestamps.map_or(max, |(first, _)| first);
+            let last = if stamps == TimestampType::CreateTime { base.min(max) } else { max };
+            self.found.timestamps = Some((first, last));
+        }
         for record in self.search.find(batch)? {
             // The first batch may begin before the slice, and the last one end after it.
             if record.offset < self.spec.from || record.offset >= self.spec.to {

@@ -53,6 +53,12 @@ pub fn in_header(value: &[u8]) -> Option<SchemaId> {
     split(value).filter(|(_, rest)| rest.is_empty()).map(|(id, _)| id)
 }
 
+/// The schema of a key or a value, and its data. `header` is the value of the header that may name the schema instead.
+#[must_use]
+pub fn named<'a>(field: &'a [u8], header: Option<&[u8]>) -> Option<(SchemaId, &'a [u8])> {
+    header.and_then(in_header).map(|id| (id, field)).or_else(|| split(field))
+}
+
 /// Puts the id of a schema before the data.
 #[must_use]
 pub fn join(id: i32, data: &[u8]) -> Vec<u8> {

@@ -1,6 +1,8 @@
 //! A schema of any language, parsed.
 
-use super::{Difference, Invalid, Referenced, Roles, Rules, SchemaType, avro, json, protobuf};
+use super::{
+    Difference, Invalid, Notation, Referenced, Roles, Rules, SchemaType, avro, json, protobuf,
+};
 
 /// A parsed schema.
 #[derive(Debug, Clone)]
@@ -110,6 +112,44 @@ impl Parsed {
     /// The text is no JSON or does not fit the schema.
     pub fn encode(&self, json: &str) -> Result<Vec<u8>, Invalid> {
         with_schema!(self, schema => schema.encode(json))
+    }
+
+    /// Like [`Parsed::decode`], in a notation. [`Notation::Either`] gives the readable one.
+    ///
+    /// # Errors
+    /// The bytes do not fit the schema.
+    pub fn decode_in(&self, notation: Notation, bytes: &[u8]) -> Result<String, Invalid> {
+        match self {
+            Self::Avro(schema) => schema.decode_in(notation, bytes),
+            Self::Json(schema) => schema.decode(bytes),
+            Self::Protobuf(schema) => schema.decode_in(notation, bytes),
+        }
+    }
+
+    /// Like [`Parsed::encode`], in a notation. `message` names one of a Protobuf schema; by default its first.
+    ///
+    /// # Errors
+    /// The text is no JSON or does not fit the schema.
+    pub fn encode_in(
+        &self,
+        notation: Notation,
+        json: &str,
+        message: Option<&str>,
+    ) -> Result<Vec<u8>, Invalid> {
+        match self {
+            Self::Avro(schema) => schema.encode_in(notation, json),
+            Self::Json(schema) => schema.encode(json),
+            Self::Protobuf(schema) => schema.encode_in(notation, json, message),
+        }
+    }
+
+    /// The Protobuf message that a record's bytes say they are.
+    #[must_use]
+    pub fn message_of(&self, bytes: &[u8]) -> Option<String> {
+        match self {
+            Self::Protobuf(schema) => schema.message_of(bytes),
+            Self::Avro(_) | Self::Json(_) => None,
+        }
     }
 
     /// The name of the record that the schema describes, if it has one.

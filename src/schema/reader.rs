@@ -3,9 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::Notation;
 use super::framing::{self, SchemaId};
 use super::parsed::Parsed;
 use super::registry::{Registry, SchemaVersion};
+
+/// Binary data can look like any number of ids.
+const MAX_KNOWN: usize = 10_000;
 
 /// Reads fields with the schemas that they name. It parses each schema once.
 #[derive(Debug)]
@@ -16,9 +20,9 @@ pub struct Reader {
 }
 
 #[derive(Debug)]
-struct Known {
-    version: SchemaVersion,
-    schema: Parsed,
+pub(crate) struct Known {
+    pub version: SchemaVersion,
+    pub schema: Parsed,
 }
 
 /// A field as its schema describes it.
@@ -48,15 +52,50 @@ impl Reader {
     /// of the field. Returns none if the field names no known schema, or does not fit it: then it is
     /// something else.
     pub fn decode(&mut self, field: &[u8], header: Option<&[u8]>) -> Option<Decoded> {
-        let (id, data) = match header.and_then(framing::in_header) {
-            Some(id) => (id, field),
-            None => framing::split(field)?,
-        };
-        let registry = &self.registry;
-        let known = self.known.entry(id).or_insert_with(|| find(registry, id).map(Arc::new));
-        let known = known.as_ref()?;
-        let json = known.schema.decode(data).ok()?;
+        self.decode_in(Notation::Standard, field, header)
+    }
+
+    /// Like [`Reader::decode`], in a notation.
+    pub fn decode_in(
+        &mut self,
+        notation: Notation,
+        field: &[u8],
+        header: Option<&[u8]>,
+    ) -> Option<Decoded> {
+        let (id, data) = framing::named(field, header)?;
+        let known = self.known(id)?;
+        let json = known.schema.decode_in(notation, data).ok()?;
         Some(Decoded { json, schema: known.version.clone() })
+    }
+
+    /// True if a field, or its beginning, names a known schema.
+    pub fn knows(&mut self, field: &[u8], header: Option<&[u8]>) -> bool {
+        framing::named(field, header).and_then(|(id, _)| self.known(id)).is_some()
+    }
+
+    /// The Protobuf message that a field says it is.
+    pub fn message_of(&mut self, field: &[u8], header: Option<&[u8]>) -> Option<String> {
+        let (id, data) = framing::named(field, header)?;
+        self.known(id)?.schema.message_of(data)
+    }
+
+    /// The same schema as a version of `subject`, if that has it too.
+    #[must_use]
+    pub fn under_subject(&self, schema: SchemaVersion, subject: &str) -> SchemaVersion {
+        let own = self.registry.schema_by_id(schema.id, Some(subject)).ok();
+        own.filter(|own| &*own.subject == subject && own.content.guid == schema.content.guid)
+            .unwrap_or(schema)
+    }
+
+    pub(crate) fn registry(&self) -> &Registry {
+        &self.registry
+    }
+
+    pub(crate) fn known(&mut self, id: SchemaId) -> Option<Arc<Known>> {
+        if self.known.len() >= MAX_KNOWN {
+            self.known.clear();
+        }
+        self.known.entry(id).or_insert_with(|| find(&self.registry, id).map(Arc::new)).clone()
     }
 }
 

@@ -124,6 +124,22 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     }
 }
 
+/// An option with its value, for a command that people copy into a shell.
+#[must_use]
+pub fn shell_option(option: &str, value: &str) -> String {
+    let word = if !value.is_empty()
+        && value.chars().all(|it| it.is_ascii_alphanumeric() || "_.:-".contains(it))
+    {
+        value.to_owned()
+    } else if printable(value) == value {
+        format!("'{}'", value.replace('\'', "'\\''"))
+    } else {
+        format!("$'{}'", value.as_bytes().escape_ascii())
+    };
+    // A word with a dash would pass for another option.
+    format!("{option}{}{word}", if value.starts_with('-') { '=' } else { ' ' })
+}
+
 /// The most characters of a client's id that its name has.
 const LONGEST_CLIENT_ID: usize = 100;
 

@@ -100,6 +100,7 @@ families! {
     REBALANCES Counter "ottla_group_rebalances_total" ["cause"] "Rebalances of groups coordinated here, by cause.";
     COMMITTED Gauge "ottla_group_committed_offset" ["group", "topic", "partition"] "What a group coordinated here has committed: the next offset that it reads.";
     GROUP_LAG Gauge "ottla_group_lag_records" ["group", "topic", "partition"] "Records that a group coordinated here has yet to read; of partitions without a replica here, by what their leaders last told: they are asked every 5 seconds.";
+    GROUP_LAG_SECONDS Gauge "ottla_group_lag_seconds" ["group", "topic", "partition"] "The age of the first record that a group coordinated here has yet to read, by its timestamp; 0 if there is none. Leaders are asked for it every 10 seconds.";
 
     TRANSACTIONS Gauge "ottla_transactions" ["state"] "Transactional ids coordinated here, by the state of their last transaction.";
     OLDEST_TRANSACTION Gauge "ottla_oldest_transaction_seconds" [] "How long the oldest transaction coordinated here has been open; 0 if none is. Readers of committed records wait for it.";

@@ -2,10 +2,11 @@
 
 use std::fmt;
 
-use super::families::{COMMITTED, GROUP_LAG, GROUPS, REBALANCES};
+use super::families::{COMMITTED, GROUP_LAG, GROUP_LAG_SECONDS, GROUPS, REBALANCES};
 use super::page::{Page, Value};
-use super::rebalances::Rebalances;
-use ottla_coordinator::group_coordinator::{CommittedOffset, GroupCoordinator, GroupsOverview};
+use super::sources::BrokerSources;
+use ottla_coordinator::group_coordinator::{CommittedOffset, GroupsOverview};
+use ottla_types::TimestampMs;
 
 /// The states of groups of all protocols.
 const STATES: [&str; 8] = [
@@ -21,16 +22,17 @@ const STATES: [&str; 8] = [
 
 pub(super) fn write_metrics(
     page: &mut Page<'_>,
-    groups: Option<(&GroupCoordinator, &Rebalances)>,
+    broker: Option<&BrokerSources>,
+    now: TimestampMs,
 ) -> fmt::Result {
-    let overview = groups.map_or_else(GroupsOverview::default, |(groups, _)| groups.overview());
+    let overview = broker.map_or_else(GroupsOverview::default, |broker| broker.groups.overview());
     let mut states = page.family(&GROUPS)?;
     for state in STATES {
         let count = overview.states.get(state).copied().unwrap_or_default();
         states.gauge(&[Value::Text(state)], count)?;
     }
     let mut rebalances = page.family(&REBALANCES)?;
-    for (cause, count) in groups.iter().flat_map(|(_, rebalances)| rebalances.all()) {
+    for (cause, count) in broker.iter().flat_map(|broker| broker.rebalances.all()) {
         rebalances.counter(&[Value::Text(cause)], count)?;
     }
     let mut committed = page.family(&COMMITTED)?;
@@ -41,6 +43,12 @@ pub(super) fn write_metrics(
     for offset in &overview.committed {
         if let Some(lag) = offset.lag {
             lags.gauge(&labels(offset), lag)?;
+        }
+    }
+    let mut lags = page.family(&GROUP_LAG_SECONDS)?;
+    for offset in &overview.committed {
+        if let Some(lag_ms) = broker.and_then(|broker| broker.lag_times.lag_ms(offset, now)) {
+            lags.gauge(&labels(offset), lag_ms as f64 / 1e3)?;
         }
     }
     Ok(())

@@ -18,6 +18,7 @@ use ottla_coordinator::transaction_coordinator::TransactionCoordinator;
 use ottla_mirror::MirrorFetcher;
 use ottla_net::server::Server as NetServer;
 use ottla_node::audit::AuditLog;
+use ottla_node::background::lag_times::LagTimes;
 use ottla_node::directories::Directories;
 use ottla_node::security::{Entrances, Limits};
 use ottla_replication::Replicas;
@@ -41,6 +42,7 @@ pub(crate) struct Sources {
 pub(crate) struct BrokerSources {
     pub replicas: Arc<Replicas>,
     pub groups: Arc<GroupCoordinator>,
+    pub lag_times: Arc<LagTimes>,
     pub shares: ShareServices,
     pub transactions: Arc<TransactionCoordinator>,
     pub rebalances: Arc<Rebalances>,
@@ -81,7 +83,7 @@ impl Sources {
         requests::write_metrics(page, self.net.requests())?;
         requests::write_throttling(page, self.limits.as_deref())?;
         requests::write_audit(page, self.audit.as_deref())?;
-        groups::write_metrics(page, broker.map(|it| (&*it.groups, &*it.rebalances)))?;
+        groups::write_metrics(page, broker, self.clock.wall())?;
         shares::write_metrics(page, broker.map(|it| (&it.shares, &*it.groups)), &image)?;
         transactions::write_metrics(page, broker.map(|it| &*it.transactions), self.clock.wall())?;
         mirrors::write_metrics(page, broker.map(|it| &*it.mirror_fetcher))?;

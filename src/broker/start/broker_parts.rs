@@ -36,6 +36,7 @@ use ottla_node::background::full_directories::{FullDirectories, Fullness};
 use ottla_node::background::group_lag::FarEnds;
 use ottla_node::background::housekeeping::{self, LONGEST_PAUSE};
 use ottla_node::background::known_brokers;
+use ottla_node::background::lag_times::LagTimes;
 use ottla_node::background::log_ends::LogEndReports;
 use ottla_node::background::mending::Mender;
 use ottla_node::background::scrubber::Scrubber;
@@ -68,6 +69,7 @@ pub(super) struct Broker {
     pub lifecycle: Arc<BrokerLifecycle>,
     pub replicas: Arc<Replicas>,
     pub groups: Arc<GroupCoordinator>,
+    pub lag_times: Arc<LagTimes>,
     pub transaction_services: TransactionServices,
     pub shares: ShareServices,
     pub rebalances: Arc<Rebalances>,
@@ -124,6 +126,7 @@ impl BrokerParts<'_> {
             lifecycle,
             replicas,
             groups,
+            lag_times: Arc::default(),
             transaction_services,
             shares,
             rebalances,
@@ -194,7 +197,7 @@ impl BrokerParts<'_> {
             Arc::clone(&self.seams.clock),
             Arc::clone(&self.seams.offload),
         );
-        tasks.spawn(far_ends.run());
+        tasks.spawn(far_ends.run(Arc::clone(&broker.lag_times)));
     }
 
     /// Starts to verify segments, in the background and on demand.

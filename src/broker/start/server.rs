@@ -432,6 +432,7 @@ impl Server {
                 replicas: Arc::clone(&broker.replicas),
                 groups: Arc::clone(&broker.groups),
                 transactions: Arc::clone(&broker.transaction_services.transactions),
+                lag_times: Arc::clone(&broker.lag_times),
                 shares: broker.shares.clone(),
                 rebalances: Arc::clone(&broker.rebalances),
                 mirror_fetcher: Arc::clone(&broker.mirror_fetcher),

@@ -31,6 +31,9 @@ pub struct AclsArgs {
     /// Say whether a principal may do something, and which ACL decides; exit with 1 if not
     #[arg(long)]
     explain: bool,
+    /// Print JSON, with --list and --explain
+    #[arg(long, conflicts_with_all = ["add", "remove"])]
+    pub(super) json: bool,
 
     /// A topic; '*' stands for every topic
     #[arg(long, value_name = "NAME")]

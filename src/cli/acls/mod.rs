@@ -14,9 +14,11 @@ use std::io::{BufWriter, Write};
 use std::process::ExitCode;
 
 use anyhow::{Context, bail};
+use serde_json::json;
 
 use crate::connection::connect;
 use crate::kafka_name;
+use crate::output::{self, print_json};
 pub use args::AclsArgs;
 use args::Action;
 use ottla_client::{ClientFailure, Cluster};
@@ -32,7 +34,7 @@ pub(super) async fn run(args: AclsArgs) -> anyhow::Result<ExitCode> {
         let mut causes = error.chain();
         if let Some(failure) = causes.find_map(|cause| cause.downcast_ref::<ClientFailure>()) {
             let words = kafka_name::as_java_has_it(failure);
-            writeln!(std::io::stdout(), "Error while executing ACL command: {words}")?;
+            writeln!(output::stdout(), "Error while executing ACL command: {words}")?;
         }
     }
     outcome
@@ -57,7 +59,7 @@ async fn act(args: &AclsArgs) -> anyhow::Result<ExitCode> {
         Action::Explain => {
             let questions = args.questions()?;
             let cluster = connect(args.options()?).await?;
-            explain(&cluster, &questions, &args.connection_flags()).await
+            explain(&cluster, &questions, &args.connection_flags(), args.json).await
         }
     }
 }
@@ -85,7 +87,20 @@ async fn find(cluster: &Cluster, filters: &[AclFilter]) -> anyhow::Result<Vec<Ac
 
 async fn list(cluster: &Cluster, args: &AclsArgs) -> anyhow::Result<ExitCode> {
     let acls = find(cluster, &args.listed()).await?;
-    let mut out = BufWriter::new(std::io::stdout());
+    if args.json {
+        let wanted = acls
+            .iter()
+            .filter(|it| args.principal.is_empty() || args.principal.contains(&it.principal));
+        let values = wanted.map(|it| {
+            json!({
+                "resource_type": it.resource_type.name(), "name": it.name, "pattern_type": it.pattern_type.name(),
+                "principal": it.principal, "host": it.host, "operation": it.operation.name(), "permission": it.permission.name(),
+            })
+        });
+        print_json(&values.collect())?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let mut out = BufWriter::new(output::stdout());
     if args.principal.is_empty() {
         text::list(&mut out, &acls)?;
     }
@@ -102,7 +117,7 @@ async fn add(cluster: &Cluster, acls: Vec<Acl>) -> anyhow::Result<ExitCode> {
     let present = find(cluster, &[AclFilter::default()]).await?;
     let (known, new): (Vec<Acl>, Vec<Acl>) =
         acls.iter().cloned().partition(|acl| present.binary_search(acl).is_ok());
-    let mut out = std::io::stdout();
+    let mut out = output::stdout();
     for acl in &known {
         writeln!(out, "{}", text::exists(acl))?;
     }
@@ -159,7 +174,7 @@ fn sent(result: Result<(), ClientFailure>, seems_made: bool) -> anyhow::Result<(
 }
 
 fn is_confirmed(question: &str) -> anyhow::Result<bool> {
-    writeln!(std::io::stdout(), "{question}")?;
+    writeln!(output::stdout(), "{question}")?;
     let mut typed = String::new();
     if std::io::stdin().read_line(&mut typed)? == 0 {
         bail!("nothing was removed, since nobody answered; --force removes without a question");
@@ -171,11 +186,21 @@ async fn explain(
     cluster: &Cluster,
     questions: &[Question],
     connection: &[String],
+    as_json: bool,
 ) -> anyhow::Result<ExitCode> {
+    let print = |answers: Vec<(bool, &str)>| match as_json {
+        true => print_json(
+            &answers
+                .iter()
+                .map(|(allowed, text)| json!({"allowed": allowed, "text": text}))
+                .collect(),
+        ),
+        false => answers.iter().try_for_each(|(_, text)| writeln!(output::stdout(), "{text}")),
+    };
     let rules = match cluster.describe_acls(&AclFilter::default()).await {
         Err(failure) if failure.code() == Some(ErrorCode::SecurityDisabled) => {
             let text = "Everybody may do everything: the brokers have no authorizer.class.name.";
-            writeln!(std::io::stdout(), "{text}")?;
+            print(vec![(true, text)])?;
             return Ok(ExitCode::SUCCESS);
         }
         rules => hinted(rules)?,
@@ -185,10 +210,7 @@ async fn explain(
     let mut answers: Vec<_> = questions.iter().map(|question| explainer.answer(question)).collect();
     // Of a super user there is only one thing to say.
     answers.dedup();
-    let mut out = std::io::stdout();
-    for answer in &answers {
-        writeln!(out, "{}", answer.text)?;
-    }
+    print(answers.iter().map(|answer| (answer.is_allowed, answer.text.as_str())).collect())?;
     let is_allowed = answers.iter().all(|answer| answer.is_allowed);
     Ok(if is_allowed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

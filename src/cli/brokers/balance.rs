@@ -5,9 +5,11 @@ use std::io::Write;
 
 use anyhow::ensure;
 use indicatif::HumanBytes;
+use serde_json::{Value, json};
 
 use crate::brokers::progress::Progress;
 use crate::known_cluster::KnownCluster;
+use crate::output::{self, print_json};
 use crate::reassign_partitions::{execute, throttles};
 use ottla_client::configs::{Resource, ResourceType};
 use ottla_client::log_sizes::LogSizes;
@@ -21,6 +23,7 @@ pub(super) async fn run(
     cluster: &Cluster,
     is_executed: bool,
     throttle: Option<i64>,
+    as_json: bool,
 ) -> anyhow::Result<()> {
     let KnownCluster { layout, .. } = KnownCluster::describe(cluster).await?;
     if is_executed {
@@ -29,7 +32,14 @@ pub(super) async fn run(
     let bytes = sizes(cluster, &layout).await?;
     let weights = Weights { bytes, bandwidth: cluster.bandwidth().await? };
     let new = balanced(&layout, &weights);
-    let mut out = std::io::stdout();
+    if as_json {
+        let partitions = new.iter().map(|(it, replicas)| json!({"topic": it.topic, "partition": it.partition, "replicas": replicas}));
+        let copied_bytes = cost(&layout, &weights.bytes, &new).copied_bytes;
+        return Ok(print_json(
+            &json!({"version": 1, "partitions": Value::from_iter(partitions), "copied_bytes": copied_bytes}),
+        )?);
+    }
+    let mut out = output::stdout();
     out.write_all(report(&layout, &weights.bytes, &new).as_bytes())?;
     if new.is_empty() {
         return Ok(());

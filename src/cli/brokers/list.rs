@@ -3,15 +3,42 @@
 use std::fmt::Write as _;
 use std::io::Write;
 
+use serde_json::json;
+
 use crate::known_cluster::KnownCluster;
+use crate::output::{self, print_json};
 use ottla_metadata::layout::Held;
+use ottla_types::NodeId;
 use ottla_types::text::printable;
 
-pub(super) fn run(known: &KnownCluster) -> std::io::Result<()> {
-    std::io::stdout().write_all(table(known).as_bytes())
+pub(super) fn run(known: &KnownCluster, as_json: bool) -> std::io::Result<()> {
+    if !as_json {
+        return output::stdout().write_all(table(known).as_bytes());
+    }
+    let brokers = known.layout.brokers.iter().map(|(node, broker)| {
+        let [leaders, replicas, in_sync] = counts(known, *node);
+        json!({
+            "id": node, "address": known.addresses.get(node), "rack": broker.rack, "live": broker.is_live,
+            "cordoned": broker.is_cordoned, "leaders": leaders, "replicas": replicas, "in_sync_replicas": in_sync,
+        })
+    });
+    print_json(&brokers.collect())
 }
 
-fn table(KnownCluster { layout, addresses }: &KnownCluster) -> String {
+/// The partitions that a broker leads, has, and has in sync.
+fn counts(known: &KnownCluster, node: NodeId) -> [usize; 3] {
+    let count = |wanted: &dyn Fn(&Held) -> bool| {
+        known.layout.partitions.values().filter(|held| wanted(held)).count()
+    };
+    [
+        count(&|held| held.leader == Some(node)),
+        count(&|held| held.replicas.contains(&node)),
+        count(&|held| held.isr.contains(&node)),
+    ]
+}
+
+fn table(known: &KnownCluster) -> String {
+    let KnownCluster { layout, addresses } = known;
     let widths = addresses.values().map(String::len);
     let width = widths.max().unwrap_or_default().max("ADDRESS".len());
     let mut text = String::new();
@@ -29,17 +56,15 @@ fn table(KnownCluster { layout, addresses }: &KnownCluster) -> String {
             (true, true) => "cordoned",
             (true, false) => "in service",
         };
-        let count = |wanted: &dyn Fn(&Held) -> bool| {
-            layout.partitions.values().filter(|held| wanted(held)).count().to_string()
-        };
+        let [leads, replicas, in_sync] = counts(known, *node).map(|count| count.to_string());
         line([
             &node.to_string(),
             addresses.get(node).map_or("-", String::as_str),
             &printable(broker.rack.as_deref().unwrap_or("-")),
             state,
-            &count(&|held| held.leader == Some(*node)),
-            &count(&|held| held.replicas.contains(node)),
-            &count(&|held| held.isr.contains(node)),
+            &leads,
+            &replicas,
+            &in_sync,
         ]);
     }
     text

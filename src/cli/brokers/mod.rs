@@ -33,6 +33,9 @@ pub struct BalanceArgs {
     #[command(flatten)]
     config_file: CommandConfigArgs,
 
+    /// Print the plan as JSON
+    #[arg(long, conflicts_with_all = ["execute"])]
+    json: bool,
     /// Run the reassignment
     #[arg(long)]
     execute: bool,
@@ -57,6 +60,9 @@ pub struct BrokersArgs {
     /// Show how partitions would be spread evenly over the brokers, and how many bytes that copies
     #[arg(long)]
     balance: bool,
+    /// Print JSON, with --list and --balance
+    #[arg(long, conflicts_with_all = ["execute", "decommission", "replace"])]
+    json: bool,
     /// Run the reassignment, with --balance
     #[arg(long, requires = "balance")]
     execute: bool,
@@ -81,8 +87,10 @@ pub(super) async fn run(args: BrokersArgs) -> anyhow::Result<ExitCode> {
             let (leaving, successor) = (NodeId(id), args.with.map(NodeId));
             leave::run(&cluster, leaving, successor, args.throttle).await?;
         }
-        None if args.balance => balance::run(&cluster, args.execute, args.throttle).await?,
-        None => list::run(&KnownCluster::describe(&cluster).await?)?,
+        None if args.balance => {
+            balance::run(&cluster, args.execute, args.throttle, args.json).await?
+        }
+        None => list::run(&KnownCluster::describe(&cluster).await?, args.json)?,
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -90,7 +98,7 @@ pub(super) async fn run(args: BrokersArgs) -> anyhow::Result<ExitCode> {
 /// Does what `ottla brokers --balance` does.
 pub(super) async fn run_balance(args: BalanceArgs) -> anyhow::Result<ExitCode> {
     let cluster = connect(&args.connection, &args.config_file).await?;
-    balance::run(&cluster, args.execute, args.throttle).await?;
+    balance::run(&cluster, args.execute, args.throttle, args.json).await?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -25,6 +25,9 @@ pub struct ConfigsArgs {
     /// Show what is set
     #[arg(long)]
     pub(super) describe: bool,
+    /// Print JSON, with --describe
+    #[arg(long, conflicts_with_all = ["alter"])]
+    pub(super) json: bool,
     /// Change what is set
     #[arg(long)]
     pub(super) alter: bool,

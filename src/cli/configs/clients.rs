@@ -1,12 +1,14 @@
 //! Quotas and passwords: `--alter` and `--describe` of users, clients and addresses.
 
-use std::io::{self, BufWriter, Write};
+use std::io::{BufWriter, Write};
 
 use anyhow::bail;
+use serde_json::{Value, json};
 
 use super::change::{Change, Clients};
 use super::entity::{ClientType, EntityType};
 use crate::kafka_name;
+use crate::output::{self, print_json};
 use ottla_client::Cluster;
 use ottla_client::access::{NewPassword, Quota, random_salt};
 use ottla_security::quota::{Entity, Match, Named};
@@ -38,7 +40,7 @@ pub(super) async fn alter(
             cluster.alter_passwords(&set, &delete).await?;
         }
     }
-    Ok(writeln!(io::stdout(), "{}", completed(clients))?)
+    Ok(writeln!(output::stdout(), "{}", completed(clients))?)
 }
 
 /// Names the first that was typed, as Kafka's tool does.
@@ -93,16 +95,24 @@ async fn quotas(cluster: &Cluster, clients: &Clients) -> anyhow::Result<Vec<(Ent
     Ok(found)
 }
 
-pub(super) async fn describe(cluster: &Cluster, clients: &Clients) -> anyhow::Result<()> {
-    let mut lines: Vec<String> = quotas(cluster, clients)
-        .await?
-        .iter()
-        .map(|(entity, quotas)| quota_line(entity, quotas, kafka_name::is_used()))
-        .collect();
+pub(super) async fn describe(
+    cluster: &Cluster,
+    clients: &Clients,
+    as_json: bool,
+) -> anyhow::Result<()> {
+    let (mut lines, mut values) = (Vec::new(), Vec::new());
+    for (entity, quotas) in quotas(cluster, clients).await? {
+        lines.push(quota_line(&entity, &quotas, kafka_name::is_used()));
+        let parts = entity.parts().map(|(entity_type, name)| (entity_type, name.name()));
+        values.push(json!({"entity": Value::from_iter(parts), "quotas": Value::from_iter(quotas)}));
+    }
     // Only a name has a password, not the default, and only a user.
     if let [(ClientType::User, name @ (None | Some(Named::Name(_))))] = clients {
         let name = name.as_ref().and_then(Named::name);
         for (user, mechanisms) in cluster.describe_passwords(name).await? {
+            let credentials =
+                mechanisms.iter().map(|(it, n)| json!({"mechanism": it.name(), "iterations": n}));
+            values.push(json!({"entity": {"user": user}, "scram_credentials": Value::from_iter(credentials)}));
             let mechanisms =
                 mechanisms.iter().map(|(it, n)| format!("{}=iterations={n}", it.name()));
             lines.push(format!(
@@ -112,10 +122,13 @@ pub(super) async fn describe(cluster: &Cluster, clients: &Clients) -> anyhow::Re
             ));
         }
     }
+    if as_json {
+        return Ok(print_json(&values.into())?);
+    }
     if lines.is_empty() {
         eprintln!("Nothing is set for them");
     }
-    let mut out = BufWriter::new(io::stdout());
+    let mut out = BufWriter::new(output::stdout());
     lines.iter().try_for_each(|line| writeln!(out, "{line}"))?;
     Ok(out.flush()?)
 }

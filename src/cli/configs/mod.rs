@@ -12,9 +12,11 @@ use std::io::{BufWriter, Write};
 use std::process::ExitCode;
 
 use anyhow::bail;
+use serde_json::{Value, json};
 
 use crate::connection::{connect, warn_of_unknown};
 use crate::kafka_name;
+use crate::output::{self, print_json};
 use args::Action;
 pub use args::ConfigsArgs;
 use change::Change;
@@ -23,6 +25,7 @@ use ottla_client::configs::{ConfigSource, DescribedConfig, Resource, ResourceTyp
 use ottla_client::options::Endpoints;
 use ottla_client::{Cluster, ClusterOptions};
 use ottla_metadata::topic_name;
+use ottla_types::text::printable;
 
 /// Runs the one action that the flags ask for.
 pub(super) async fn run(args: ConfigsArgs) -> anyhow::Result<ExitCode> {
@@ -36,11 +39,11 @@ pub(super) async fn run(args: ConfigsArgs) -> anyhow::Result<ExitCode> {
     match (action, entity) {
         (Action::Describe, Entity::Resources(resources)) => {
             let cluster = connect(options).await?;
-            describe(&cluster, &resources, args.all).await?;
+            describe(&cluster, &resources, args.all, args.json).await?;
         }
         (Action::Describe, Entity::Clients(clients)) => {
             let cluster = connect(options).await?;
-            clients::describe(&cluster, &clients).await?;
+            clients::describe(&cluster, &clients, args.json).await?;
         }
         (Action::Alter, Entity::Clients(clients)) => {
             let change = Change::new(&clients, &args.added()?, &args.deleted())?;
@@ -61,7 +64,7 @@ pub(super) async fn run(args: ConfigsArgs) -> anyhow::Result<ExitCode> {
                 _ => check_deleted(&cluster, &resource, &delete).await?,
             }
             cluster.alter_config(&resource, &set, &delete).await?;
-            writeln!(std::io::stdout(), "{}", completed(&resource))?;
+            writeln!(output::stdout(), "{}", completed(&resource))?;
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -116,10 +119,20 @@ fn is_dynamic(resource: &Resource, config: &DescribedConfig) -> bool {
     config.source == ConfigSource(own)
 }
 
-async fn describe(cluster: &Cluster, wanted: &Resources, all: bool) -> anyhow::Result<()> {
-    let mut out = BufWriter::new(std::io::stdout());
+async fn describe(
+    cluster: &Cluster,
+    wanted: &Resources,
+    all: bool,
+    as_json: bool,
+) -> anyhow::Result<()> {
+    let mut out = BufWriter::new(output::stdout());
     let resources = match wanted.single() {
         Some(resource) if all || exists(cluster, &resource).await? => vec![resource],
+        Some(resource) if as_json => {
+            let (kind, hint) =
+                (singular(resource.resource_type), who_exists(resource.resource_type));
+            bail!("the {kind} '{}' does not exist; {hint}", resource.name);
+        }
         Some(resource) => {
             writeln!(
                 out,
@@ -133,12 +146,33 @@ async fn describe(cluster: &Cluster, wanted: &Resources, all: bool) -> anyhow::R
         }
         None => every(cluster, wanted.resource_type).await?,
     };
+    let mut values = Vec::new();
     for resource in resources {
         let configs = cluster.describe_config(&resource).await?;
         let shown = configs.iter().filter(|config| all || is_dynamic(&resource, config));
-        print(&mut out, &resource, all, shown)?;
+        match as_json {
+            true => values.push(to_json(&resource, shown)),
+            false => print(&mut out, &resource, all, shown)?,
+        }
+    }
+    if as_json {
+        print_json(&values.into())?;
     }
     Ok(out.flush()?)
+}
+
+fn to_json<'a>(resource: &Resource, configs: impl Iterator<Item = &'a DescribedConfig>) -> Value {
+    let configs = configs.map(|it| {
+        let synonyms = it.synonyms.iter().map(|it| json!({"name": it.name, "value": it.value, "source": it.source.to_string()}));
+        json!({
+            "name": it.name, "value": it.value, "source": it.source.to_string(), "sensitive": it.is_sensitive,
+            "synonyms": Value::from_iter(synonyms),
+        })
+    });
+    json!({
+        "entity_type": entity::plural(resource.resource_type), "entity_name": Some(&resource.name).filter(|it| !it.is_empty()),
+        "configs": Value::from_iter(configs),
+    })
 }
 
 async fn exists(cluster: &Cluster, resource: &Resource) -> anyhow::Result<bool> {
@@ -208,7 +242,11 @@ fn completed(resource: &Resource) -> String {
     if resource.name.is_empty() {
         return "Completed updating default config for brokers in the cluster.".to_owned();
     }
-    format!("Completed updating config for {} {}.", singular(resource.resource_type), resource.name)
+    format!(
+        "Completed updating config for {} {}.",
+        singular(resource.resource_type),
+        printable(&resource.name)
+    )
 }
 
 fn print<'a>(
@@ -222,7 +260,7 @@ fn print<'a>(
     } else {
         let which = if all { "All" } else { "Dynamic" };
         let kind = singular(resource.resource_type);
-        writeln!(out, "{which} configs for {kind} {} are:", resource.name)?;
+        writeln!(out, "{which} configs for {kind} {} are:", printable(&resource.name))?;
     }
     let shown = |value: &Option<String>| value.clone().unwrap_or_else(|| "null".to_owned());
     for config in configs {

@@ -78,7 +78,8 @@ pub(super) struct Fields {
 }
 
 /// The properties that formatters accept.
-const KNOWN: [&str; 15] = [
+const KNOWN: [&str; 16] = [
+    "print.transaction",
     "print.timestamp",
     "print.partition",
     "print.offset",

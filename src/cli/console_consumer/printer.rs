@@ -7,11 +7,13 @@ use std::sync::Arc;
 use clap::Args;
 
 use crate::console_consumer::formatter::{Formatter, PrintError};
-use crate::schemas::codec::Decoder;
+use crate::output;
+use crate::schemas::codec::{Decoder, JsonEncoding};
 use ottla_client::Cluster;
 use ottla_client::consumed::ConsumedRecord;
 use ottla_client::options::ConsumerOptions;
 use ottla_client::properties::Properties;
+use ottla_types::TopicPartition;
 
 /// How records are printed.
 #[derive(Debug, Clone, Args)]
@@ -21,7 +23,7 @@ pub(crate) struct FormatterArgs {
     #[arg(long, value_name = "CLASS")]
     formatter: Option<String>,
     /// How to print: print.key, print.value, print.timestamp, print.partition, print.offset,
-    /// print.delivery, print.epoch, print.headers (true or false), key.separator, line.separator,
+    /// print.delivery, print.epoch, print.headers, print.transaction (true or false), key.separator, line.separator,
     /// headers.separator, null.literal, key.deserializer, value.deserializer, headers.deserializer
     #[arg(long, value_name = "KEY=VALUE", visible_alias = "property")]
     formatter_property: Vec<String>,
@@ -37,6 +39,9 @@ pub(crate) struct FormatterArgs {
     /// What values are; as --key-deserializer
     #[arg(long, value_name = "CLASS")]
     value_deserializer: Option<String>,
+    /// How keys and values with a schema are printed
+    #[arg(long, value_name = "ENCODING", default_value = "standard")]
+    json_encoding: JsonEncoding,
 }
 
 impl FormatterArgs {
@@ -59,28 +64,40 @@ impl FormatterArgs {
 
 pub(crate) struct Printer {
     formatter: Formatter,
+    encoding: JsonEncoding,
     decoder: Option<Decoder>,
+    marks_transactions: bool,
+    /// Tells the outcomes of transactions, if they are marked.
+    leaders: Option<Arc<Cluster>>,
     out: BufWriter<Stdout>,
 }
 
 impl Printer {
     pub(crate) fn new(args: &FormatterArgs) -> anyhow::Result<Self> {
-        let (formatter, unknown) = Formatter::new(args.formatter.as_deref(), &args.properties()?)?;
+        let properties = args.properties()?;
+        let (formatter, unknown) = Formatter::new(args.formatter.as_deref(), &properties)?;
         for key in unknown {
             eprintln!("WARN The formatter has no property '{key}'.");
         }
         Ok(Self {
             formatter,
+            encoding: args.json_encoding,
             decoder: None,
-            out: BufWriter::with_capacity(64 * 1024, io::stdout()),
+            marks_transactions: properties.is_true("print.transaction", false),
+            leaders: None,
+            out: BufWriter::with_capacity(64 * 1024, output::raw_stdout()),
         })
     }
 
     /// Prints keys and values that name a schema of this cluster as JSON.
     pub(crate) fn with_schemas_of(self, cluster: &Arc<Cluster>) -> anyhow::Result<Self> {
         let reading = ConsumerOptions::from_properties(&Properties::default())?;
-        let decoder = self.formatter.decodes().then(|| Decoder::new(Arc::clone(cluster), reading));
-        Ok(Self { decoder, ..self })
+        let decoder = self
+            .formatter
+            .decodes()
+            .then(|| Decoder::new(Arc::clone(cluster), reading, self.encoding.into()));
+        let leaders = self.marks_transactions.then(|| Arc::clone(cluster));
+        Ok(Self { decoder, leaders, ..self })
     }
 
     /// The inner error says why this record cannot be printed. After the outer one, none can.
@@ -93,7 +110,26 @@ impl Printer {
             Some(decoder) => decoder.decode(record).await?,
             None => record,
         };
-        match self.formatter.print(&mut self.out, &record, delivery_count) {
+        let position = || {
+            (
+                TopicPartition { topic: record.topic.clone(), partition: record.partition },
+                record.offset,
+            )
+        };
+        let withheld = match &self.leaders {
+            Some(leaders) => leaders.withheld([position()]).await?.into_values().next(),
+            None => None,
+        };
+        let printed = match withheld {
+            None => self.formatter.print(&mut self.out, &record, delivery_count),
+            Some(withheld) => {
+                let mut line = format!("Transaction:{}\t", withheld.name()).into_bytes();
+                self.formatter
+                    .print(&mut line, &record, delivery_count)
+                    .and_then(|()| Ok(self.out.write_all(&line)?))
+            }
+        };
+        match printed {
             Ok(()) => Ok(Ok(())),
             Err(PrintError::Output(error)) => Err(error.into()),
             Err(PrintError::Record(why)) => {

@@ -20,12 +20,14 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::connection::{ConnectionArgs, connect, warn_of_unknown};
 use crate::missing_topic;
-use crate::schemas::codec::Encoder;
+use crate::output;
+use crate::schemas::codec::{Encoder, JsonEncoding};
 use line_reader::{Line, LineReader};
 use ottla_client::options::{ConsumerOptions, ProducerOptions};
 use ottla_client::producer::{Producer, ProducerRecord};
 use ottla_client::properties::Properties;
 use ottla_client::{ClientFailure, ClusterOptions, TopicMetadata};
+use ottla_schema::Notation;
 use ottla_types::TopicName;
 use progress::Progress;
 
@@ -56,6 +58,9 @@ pub struct ConsoleProducerArgs {
     /// The same for keys
     #[arg(long, value_name = "FILE|SUBJECT")]
     key_schema: Option<String>,
+    /// How that JSON is written (default: in either way; a value that may mean two things is refused)
+    #[arg(long, value_name = "ENCODING")]
+    json_encoding: Option<JsonEncoding>,
     /// How stdin is read; there is only LineMessageReader, as described at --reader-property
     #[arg(long, value_name = "CLASS", value_parser = line_reader_class, hide = true)]
     line_reader: Option<String>,
@@ -183,10 +188,11 @@ pub(super) async fn run(args: ConsoleProducerArgs) -> anyhow::Result<ExitCode> {
     let cluster = connect(options).await?;
 
     let reading = ConsumerOptions::from_properties(&Properties::default())?;
+    let notation = args.json_encoding.map_or(Notation::Either, Notation::from);
     let encoder = async |part, schema: Option<String>| match schema {
-        Some(schema) => {
-            Encoder::find(&cluster, &reading, (&args.topic, part), &schema).await.map(Some)
-        }
+        Some(schema) => Encoder::find(&cluster, &reading, (&args.topic, part), &schema, notation)
+            .await
+            .map(Some),
         None => Ok(None),
     };
     let key_encoder = encoder("key", args.key_schema).await?;
@@ -247,7 +253,7 @@ impl Sending {
             number += 1;
             if is_terminal {
                 print!(">");
-                std::io::stdout().flush()?;
+                output::stdout().flush()?;
             }
             let line = tokio::select! {
                 line = next_line(&mut input, self.most_bytes + SEPARATORS_BYTES) => line,

@@ -66,6 +66,12 @@ pub struct ConsumerGroupsArgs {
     /// Show more, with --describe
     #[arg(long)]
     pub(super) verbose: bool,
+    /// Add a column with the age of the first unread record, with --describe
+    #[arg(long, conflicts_with_all = ["members", "state", "history"])]
+    pub(super) lag_seconds: bool,
+    /// Print JSON, with --list and --describe
+    #[arg(long, conflicts_with_all = ["delete", "reset_offsets", "delete_offsets", "validate_regex"])]
+    pub(super) json: bool,
 
     /// Only show what would be reset
     #[arg(long)]
@@ -184,6 +190,7 @@ impl ConsumerGroupsArgs {
         only(self.members, "members", &[describe])?;
         only(self.history, "history", &[describe])?;
         only(self.verbose, "verbose", &[describe])?;
+        only(self.lag_seconds, "lag-seconds", &[describe])?;
         only(self.state.is_some(), "state", &[list, describe])?;
         only(self.group_type.is_some(), "type", &[list])?;
         only(self.dry_run, "dry-run", &[reset])?;

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use crate::consumer_groups::args::ConsumerGroupsArgs;
 use crate::consumer_groups::reset::scope::{self, TopicArg};
 use crate::kafka_name;
+use crate::output;
 use crate::table::Table;
 use ottla_client::groups::PerGroup;
 use ottla_client::{ClientFailure, Cluster};
@@ -28,7 +29,7 @@ pub(crate) fn print_deleted(outcome: &PerGroup<()>, kind: &str) -> anyhow::Resul
     if !complaint.is_empty() {
         super::complain(&complaint)?;
     }
-    std::io::stdout().write_all(said.as_bytes())?;
+    output::stdout().write_all(said.as_bytes())?;
     Ok(super::exit_code(complaint.is_empty()))
 }
 
@@ -117,7 +118,7 @@ pub(crate) async fn offsets_in(
         (true, _) => {
             let group = printable(group);
             writeln!(
-                std::io::stdout(),
+                output::stdout(),
                 "Request succeeded for deleting offsets from group {group}."
             )?;
         }
@@ -126,7 +127,7 @@ pub(crate) async fn offsets_in(
             super::complain("Encountered some partition-level error, see the follow-up details.")?;
         }
     }
-    std::io::stdout().write_all(table(&outcome).as_bytes())?;
+    output::stdout().write_all(table(&outcome).as_bytes())?;
     Ok(super::exit_code(is_whole))
 }
 

@@ -18,7 +18,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::group_json;
 use crate::kafka_name;
+use crate::output::{self, json_text};
 use args::Action;
 pub use args::ConsumerGroupsArgs;
 use ottla_client::groups::KeyType;
@@ -42,7 +44,7 @@ pub(super) async fn run(args: ConsumerGroupsArgs) -> anyhow::Result<ExitCode> {
             Action::Describe(view) => describe::run(&cluster, &args, view).await,
             Action::History => {
                 let groups = named_groups(&cluster, &args).await?;
-                describe::history::run(&cluster, &groups, args.verbose).await
+                describe::history::run(&cluster, &groups, args.verbose, args.json).await
             }
             Action::Delete => delete::groups(&cluster, &args).await,
             Action::ResetOffsets(scenario) => reset::run(&cluster, &args, &scenario).await,
@@ -83,8 +85,8 @@ const FAILED: &str = "Executing consumer group command failed due to";
 /// Prints an error on stderr, or on stdout if called by Kafka's name, as Kafka's tool does.
 pub(super) fn complain(text: &str) -> std::io::Result<()> {
     match kafka_name::is_used() {
-        true => writeln!(std::io::stdout(), "\nError: {text}"),
-        false => writeln!(std::io::stderr(), "Error: {text}"),
+        true => writeln!(output::stdout(), "\nError: {text}"),
+        false => writeln!(output::stderr(), "Error: {text}"),
     }
 }
 
@@ -100,12 +102,14 @@ async fn list_groups(
     types: &[String],
 ) -> anyhow::Result<ExitCode> {
     let groups = cluster.list_groups(states, types).await?;
-    let text = if args.state.is_some() || args.group_type.is_some() {
+    let text = if args.json {
+        json_text(&group_json::listed(&groups, &[]))
+    } else if args.state.is_some() || args.group_type.is_some() {
         list::table(&groups, args.group_type.is_some(), args.state.is_some())
     } else {
         list::plain(&groups)
     };
-    std::io::stdout().write_all(text.as_bytes())?;
+    output::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -153,7 +157,7 @@ fn validate_regex(regex: &str) -> anyhow::Result<ExitCode> {
             (line, exit_code(false))
         }
     };
-    writeln!(std::io::stdout(), "{line}")?;
+    writeln!(output::stdout(), "{line}")?;
     Ok(code)
 }
 

@@ -5,12 +5,15 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::{Args, ValueEnum};
+use serde_json::{Value, json};
 
 use crate::dlq::selection::{FilterArgs, Letters, warn_of_unsearched};
-use crate::dlq::text::{self, brief, labelled};
+use crate::dlq::text::{self, brief, data_json, labelled};
+use crate::output::{self, print_json, raw_stdout};
 use crate::table::Table;
 use ottla_client::dead_letters::letter::{Letter, LetterId, Origin};
 use ottla_client::dead_letters::scan::Extent;
+use ottla_schema::reader::Reader;
 use ottla_types::TimestampMs;
 use ottla_types::text::printable;
 
@@ -35,6 +38,9 @@ pub(super) struct ListArgs {
     /// The most dead letters to list
     #[arg(long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     limit: u32,
+    /// Print JSON, with whole records
+    #[arg(long)]
+    json: bool,
 }
 
 /// Show one dead letter: why it failed, and its record
@@ -46,6 +52,12 @@ pub(super) struct ShowArgs {
     /// Print only these bytes, unchanged, e.g. to edit them for 'redrive --value-file'
     #[arg(long, value_name = "PART")]
     raw: Option<RawPart>,
+    /// With --raw: print the JSON that its schema makes of them, which 'redrive' encodes again
+    #[arg(long, requires = "raw")]
+    decoded: bool,
+    /// Print JSON
+    #[arg(long, conflicts_with = "raw")]
+    json: bool,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -56,16 +68,21 @@ enum RawPart {
 
 pub(super) async fn list(letters: &Letters, args: &ListArgs) -> anyhow::Result<ExitCode> {
     let mut scan = letters.scan(Extent::From(args.from.unwrap_or_default()), &args.filter).await?;
-    let (mut table, mut count) = (Table::new(&COLUMNS), 0);
+    let (mut table, mut values, mut count) = (Table::new(&COLUMNS), Vec::new(), 0);
+    let mut schemas = letters.schemas().await?;
     while count < args.limit && scan.position().is_some() {
         if let Some(letter) = scan.step().await? {
-            table.row(row(&letter));
+            match args.json {
+                true => values.push(to_json(&letter, &mut schemas)),
+                false => table.row(row(&readable(letter, &mut schemas))),
+            }
             count += 1;
         }
     }
     warn_of_unsearched(&scan);
-    let mut out = std::io::stdout().lock();
+    let mut out = output::stdout();
     match count {
+        _ if args.json => print_json(&values.into())?,
         0 => writeln!(out, "No dead letters.")?,
         _ => write!(out, "{table}")?,
     }
@@ -73,6 +90,31 @@ pub(super) async fn list(letters: &Letters, args: &ListArgs) -> anyhow::Result<E
         eprintln!("There may be more: go on with --from {next}");
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn readable(letter: Letter, schemas: &mut Reader) -> Letter {
+    Letter { content: letter.content.map(|content| text::readable(&content, schemas)), ..letter }
+}
+
+fn to_json(letter: &Letter, schemas: &mut Reader) -> Value {
+    let source = letter.origin.as_ref().map(|it| {
+        json!({
+            "topic": it.source.topic, "partition": it.source.partition, "offset": it.offset, "group": it.group,
+            "deliveries": it.delivery_count, "reason": it.reason,
+        })
+    });
+    let record = letter.content.as_ref().ok().map(|it| {
+        let headers = it.headers.iter().map(|it| json!([it.name(), data_json(it.value.as_deref())]));
+        let [key_decoded, value_decoded] = text::decoded(it, schemas);
+        json!({
+            "key": data_json(it.key.as_deref()), "value": data_json(it.value.as_deref()), "headers": Value::from_iter(headers),
+            "key_decoded": key_decoded, "value_decoded": value_decoded,
+        })
+    });
+    json!({
+        "dead_letter": letter.id.to_string(), "time_ms": letter.written_at, "state": state(letter), "source": source,
+        "record": record, "error": letter.content.as_ref().err().map(ToString::to_string),
+    })
 }
 
 fn row(letter: &Letter) -> Vec<String> {
@@ -109,19 +151,25 @@ fn time(at: TimestampMs) -> String {
 pub(super) async fn show(letters: &Letters, args: &ShowArgs) -> anyhow::Result<ExitCode> {
     let scan = letters.scan(Extent::One(args.letter), &FilterArgs::default()).await?;
     let letter = scan.only(args.letter).await?;
-    let mut out = std::io::stdout().lock();
     match args.raw {
-        None => write!(out, "{}", details(&letter))?,
+        None if args.json => print_json(&to_json(&letter, &mut letters.schemas().await?))?,
+        None => write!(
+            output::stdout(),
+            "{}",
+            details(&readable(letter, &mut letters.schemas().await?))
+        )?,
         Some(part) => {
+            let letter =
+                if args.decoded { readable(letter, &mut letters.schemas().await?) } else { letter };
             let content = letter.content.with_context(|| format!("dead letter {}", letter.id))?;
             let bytes = match part {
                 RawPart::Key => content.key.context("its key is null")?,
                 RawPart::Value => content.value.context("its value is null")?,
             };
-            out.write_all(&bytes)?;
+            raw_stdout().write_all(&bytes)?;
+            raw_stdout().flush()?;
         }
     }
-    out.flush()?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -17,6 +17,7 @@ use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unkn
 use ottla_client::ClusterOptions;
 use ottla_client::options::{ConsumerOptions, ProducerOptions};
 use selection::{Letters, QueueArgs};
+pub(crate) use text::data_json;
 
 /// Inspect, edit and redrive the dead-letter records of a share group
 #[derive(Debug, Clone, Args)]

@@ -16,6 +16,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::dlq::selection::{FilterArgs, Letters, warn_of_unsearched};
 use crate::dlq::text::{self, brief};
+use crate::output;
 use ottla_client::dead_letters::letter::{Content, Edit, LetterId, Obstacle};
 use ottla_client::dead_letters::redrive::{
     DEFAULT_MAX_REDRIVES, DEFAULT_RATE, Progress, Redrive, Watcher,
@@ -23,6 +24,7 @@ use ottla_client::dead_letters::redrive::{
 use ottla_client::dead_letters::scan::Extent;
 use ottla_client::options::ProducerOptions;
 use ottla_record::Header;
+use ottla_schema::reader::Reader;
 use ottla_types::text::printable;
 use ottla_types::{TopicName, TopicPartition};
 
@@ -75,7 +77,7 @@ struct EditArgs {
     /// Redrive one dead letter with this key. It still goes to the partition that it came from
     #[arg(long, value_name = "TEXT")]
     key: Option<String>,
-    /// Redrive one dead letter with this value
+    /// Redrive one dead letter with this value. JSON is encoded with the schema of the old value, or of its topic
     #[arg(long, value_name = "TEXT")]
     value: Option<String>,
     /// Redrive one dead letter with the bytes of this file as its value
@@ -122,9 +124,13 @@ pub(super) async fn run(
     if args.letter.is_none() && (edit.key.is_some() || edit.value.is_some()) {
         anyhow::bail!("a key or a value is for one dead letter: name it with --dead-letter");
     }
+    let is_edited = edit.key.is_some() || edit.value.is_some();
     let redrive = Redrive { edit, rate, max_redrives, executes: args.execute };
     let mut scan =
         letters.scan(args.letter.map_or(Extent::all(), Extent::One), &args.filter).await?;
+    if is_edited {
+        scan.encode_edits(letters.schemas().await?);
+    }
     if args.trust_source {
         scan.trust_sources();
     }
@@ -132,6 +138,7 @@ pub(super) async fn run(
     let total = u64::try_from(scan.left_offsets()).unwrap_or(0);
     let mut printer = Printer {
         args,
+        schemas: letters.schemas().await?,
         bar: if has_bar { ProgressBar::new(total) } else { ProgressBar::hidden() },
         is_interrupted: interruption()?,
         progress: Progress::default(),
@@ -178,6 +185,7 @@ fn interruption() -> anyhow::Result<Arc<AtomicBool>> {
 
 struct Printer<'a> {
     args: &'a RedriveArgs,
+    schemas: Reader,
     bar: ProgressBar,
     is_interrupted: Arc<AtomicBool>,
     progress: Progress,
@@ -190,7 +198,7 @@ struct Printer<'a> {
 impl Printer<'_> {
     fn print(&self, text: &str) {
         // A redrive does not end half way because nobody reads about it.
-        let _ = self.bar.suspend(|| std::io::stdout().write_all(text.as_bytes()));
+        let _ = self.bar.suspend(|| output::stdout().write_all(text.as_bytes()));
     }
 
     fn summary(&self) -> String {
@@ -226,6 +234,7 @@ impl Printer<'_> {
 
 impl Watcher for Printer<'_> {
     fn sending(&mut self, id: LetterId, source: &TopicPartition, content: &Content) {
+        let content = &text::readable(content, &mut self.schemas);
         if self.topics.len() <= MAX_TOPICS {
             self.topics.insert(source.topic.clone());
         }

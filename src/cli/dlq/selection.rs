@@ -11,7 +11,10 @@ use ottla_client::dead_letters::scan::{Extent, Scan, Selection};
 use ottla_client::options::ConsumerOptions;
 use ottla_node::schemas::search_decoded_by;
 use ottla_record::Search;
-use ottla_types::{TimestampMs, TopicName};
+use ottla_schema::reader::Reader;
+use ottla_schema::registry::Registry;
+use ottla_types::text::shell_option;
+use ottla_types::{ErrorCode, TimestampMs, TopicName};
 
 /// Whose letters are meant.
 #[derive(Debug, Clone, Args)]
@@ -73,7 +76,8 @@ impl Letters {
                 Some(found) => found.topic,
                 None => bail!(
                     "group '{id}' has no dead-letter topic; name one with 'ottla configs --alter \
-                     --group {id} --add-config errors.deadletterqueue.topic.name=dlq.NAME'"
+                     {} --add-config errors.deadletterqueue.topic.name=dlq.NAME'",
+                    shell_option("--group", id)
                 ),
             },
         };
@@ -100,6 +104,17 @@ impl Letters {
             );
         }
         Ok(scan)
+    }
+
+    /// Reads the schemas. Without the right to do that there are none.
+    pub async fn schemas(&self) -> anyhow::Result<Reader> {
+        let registry = match self.cluster.schemas(&self.reading).await {
+            Err(failure) if failure.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
+                Registry::default()
+            }
+            registry => registry.context("cannot read the schemas")?,
+        };
+        Ok(Reader::new(Arc::new(registry)))
     }
 
     async fn search(&self, filter: &FilterArgs) -> anyhow::Result<Option<Search>> {

@@ -3,9 +3,40 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use serde_json::{Value, json};
 
 use ottla_client::dead_letters::letter::Content;
+use ottla_record::Header;
+use ottla_schema::Notation;
+use ottla_schema::framing::{KEY_HEADER, VALUE_HEADER};
+use ottla_schema::reader::Reader;
 use ottla_types::text::printable;
+
+/// Bytes for `--json`, as the HTTP API has them.
+pub(crate) fn data_json(data: Option<&[u8]>) -> Value {
+    data.map_or(Value::Null, |bytes| match str::from_utf8(bytes) {
+        Ok(text) => json!({"text": text}),
+        Err(_) => json!({"base64": STANDARD.encode(bytes)}),
+    })
+}
+
+/// The readable JSON of the key and the value, where they have schemas.
+pub(super) fn decoded(content: &Content, schemas: &mut Reader) -> [Option<String>; 2] {
+    [(&content.key, KEY_HEADER), (&content.value, VALUE_HEADER)].map(|(field, header)| {
+        let header = Header::last_value(&content.headers, header).map(|value| &**value);
+        Some(schemas.decode_in(Notation::Readable, field.as_deref()?, header)?.json)
+    })
+}
+
+/// The record with that JSON in place of its key and value.
+pub(super) fn readable(content: &Content, schemas: &mut Reader) -> Content {
+    let [key, value] = decoded(content, schemas).map(|json| json.map(Bytes::from));
+    Content {
+        key: key.or(content.key.clone()),
+        value: value.or(content.value.clone()),
+        headers: content.headers.clone(),
+    }
+}
 
 /// The beginning of a key or a value, in one line of at most `most` characters.
 pub(super) fn brief(data: Option<&Bytes>, most: usize) -> String {

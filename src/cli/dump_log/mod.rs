@@ -34,7 +34,7 @@ mod target;
 mod tests;
 pub(crate) mod transactions;
 
-use std::io::{self, BufWriter, Write};
+use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -42,6 +42,7 @@ use clap::Args;
 
 use crate::dump_log::decoder::{Contents, PlainDecoder};
 use crate::dump_log::target::Target;
+use crate::output;
 use ottla_storage::FileDisk;
 use ottla_takeover::own_root;
 
@@ -125,7 +126,7 @@ impl DumpLogArgs {
 }
 
 pub(super) fn run(args: &DumpLogArgs) -> anyhow::Result<ExitCode> {
-    let mut out = BufWriter::with_capacity(64 * 1024, io::stdout());
+    let mut out = BufWriter::with_capacity(64 * 1024, output::data_stdout());
     let mut complaints = Vec::new();
     for path in &args.files {
         dump(path, args, &mut out, &mut complaints)?;

@@ -37,6 +37,9 @@ pub struct HealthArgs {
     /// List the cluster's security problems instead; exit status 1 if there are any
     #[arg(long)]
     security: bool,
+    /// Print the problems as JSON. The answer of a node is JSON in any case
+    #[arg(long)]
+    json: bool,
     #[command(flatten)]
     nodes: NodesArgs,
 }
@@ -44,7 +47,7 @@ pub struct HealthArgs {
 /// Prints the node's answer.
 pub(super) async fn run(args: HealthArgs) -> anyhow::Result<ExitCode> {
     if args.security {
-        return security::run(&args.nodes).await;
+        return security::run(&args.nodes, args.json).await;
     }
     let (url, of_dev) = find_node(&args)?;
     let source = of_dev.map_or("--url".to_owned(), |it| it.display().to_string());

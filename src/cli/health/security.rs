@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::process::ExitCode;
 
+use serde_json::json;
+
 use crate::connection::NodesArgs;
+use crate::output::{self, print_json};
 use ottla_client::configs::{Resource, ResourceType};
 use ottla_config::http::{is_loopback, parse_address};
 use ottla_security::ANONYMOUS;
@@ -14,26 +17,28 @@ use ottla_types::text::printable;
 type Configs = BTreeMap<String, String>;
 
 /// Prints what is open on each broker.
-pub(super) async fn run(nodes: &NodesArgs) -> anyhow::Result<ExitCode> {
+pub(super) async fn run(nodes: &NodesArgs, as_json: bool) -> anyhow::Result<ExitCode> {
     let (cluster, _) = nodes.connect("ottla-health").await?;
-    let mut out = std::io::stdout();
-    let mut is_open = false;
+    let mut out = output::stdout();
+    let mut problems = Vec::new();
     for node in cluster.nodes().await?.into_keys() {
         let name = node.to_string();
         let resource = Resource { resource_type: ResourceType::Broker, name };
         let described = cluster.describe_config(&resource).await?;
         let configs: Configs =
             described.into_iter().filter_map(|it| Some((it.name, it.value?))).collect();
-        for finding in findings(&configs) {
-            is_open = true;
-            writeln!(out, "broker {node}: {}", printable(&finding))?;
-        }
+        problems.extend(findings(&configs).into_iter().map(|finding| (node, finding)));
     }
-    if is_open {
-        return Ok(ExitCode::FAILURE);
+    match &problems[..] {
+        all if as_json => print_json(
+            &all.iter().map(|(node, it)| json!({"broker": node, "problem": it})).collect(),
+        )?,
+        [] => writeln!(out, "No security problems found.")?,
+        all => all
+            .iter()
+            .try_for_each(|(node, it)| writeln!(out, "broker {node}: {}", printable(it)))?,
     }
-    writeln!(out, "No security problems found.")?;
-    Ok(ExitCode::SUCCESS)
+    Ok(if problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Returns a sentence for everything that is open, with the key that closes it.

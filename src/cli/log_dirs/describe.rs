@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use anyhow::bail;
 use serde::Serialize;
 
+use crate::output::{self, print_json};
 use ottla_client::Cluster;
 use ottla_protocol::messages::describe_log_dirs::DescribeLogDirsResult;
 use ottla_types::{ErrorCode, NodeId};
@@ -19,6 +20,7 @@ pub(super) async fn run(
     brokers: Option<Vec<NodeId>>,
     topics: &[String],
     human_readable: bool,
+    only_json: bool,
 ) -> anyhow::Result<ExitCode> {
     let live: BTreeSet<NodeId> = cluster.live_brokers().await?.into_keys().collect();
     let wanted = brokers.filter(|wanted| !wanted.is_empty());
@@ -31,8 +33,8 @@ pub(super) async fn run(
             ids(&live)
         );
     }
-    let mut out = std::io::stdout();
-    if !human_readable {
+    let mut out = output::stdout();
+    if !human_readable && !only_json {
         writeln!(out, "Querying brokers for log directories information")?;
     }
     let mut described = BTreeMap::new();
@@ -41,6 +43,8 @@ pub(super) async fn run(
     }
     if human_readable {
         write!(out, "{}", table(&described, topics))?;
+    } else if only_json {
+        print_json(&serde_json::to_value(document(&described, topics))?)?;
     } else {
         writeln!(out, "Received log directory information from brokers {}", ids(&wanted))?;
         writeln!(out, "{}", serde_json::to_string(&document(&described, topics))?)?;

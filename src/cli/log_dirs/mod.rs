@@ -44,6 +44,9 @@ pub struct LogDirsArgs {
     #[arg(long, requires = "describe")]
     human_readable: bool,
 
+    /// Print only Kafka's JSON, without the lines before it
+    #[arg(long, conflicts_with_all = ["human_readable", "verify", "alter"])]
+    json: bool,
     /// Verify the logs, and repair corrupt data from other replicas; exit code 1 if any was corrupt
     #[arg(long)]
     verify: bool,
@@ -97,7 +100,7 @@ pub(super) async fn run(args: LogDirsArgs) -> anyhow::Result<ExitCode> {
                 let wanted = verify::Wanted { brokers, topics, bytes_per_second };
                 return verify::run(&cluster, wanted).await;
             }
-            describe::run(&cluster, brokers, &topics, args.human_readable).await
+            describe::run(&cluster, brokers, &topics, args.human_readable, args.json).await
         }
     }
 }

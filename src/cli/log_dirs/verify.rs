@@ -11,6 +11,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
+use crate::output;
 use ottla_client::{ClientFailure, Cluster};
 use ottla_net::client::{BrokerClient, ClientError};
 use ottla_protocol::own::verify_logs::{
@@ -66,7 +67,7 @@ pub(super) async fn run(cluster: &Cluster, wanted: Wanted) -> anyhow::Result<Exi
         bar.set_message(if found > 0 { format!("{found} damaged") } else { String::new() });
     }
     bar.finish_and_clear();
-    let mut out = std::io::stdout();
+    let mut out = output::stdout();
     for one in &all {
         for line in lines(one.broker, &one.last) {
             writeln!(out, "{line}")?;

@@ -13,6 +13,7 @@ use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
 
 use crate::connection::NodesArgs;
+use crate::output::{self, print_json};
 use crate::quorum_table::{Member, Quorum};
 use ottla_client::Cluster;
 use ottla_client::options::Endpoints;
@@ -47,6 +48,9 @@ enum Action {
         /// Print times as how long ago they were, with --replication
         #[arg(long)]
         human_readable: bool,
+        /// Print JSON, with what both --status and --replication show
+        #[arg(long, conflicts_with = "human_readable")]
+        json: bool,
     },
     /// Add a controller that has joined the cluster to the quorum's voters; --command-config may be its server.properties
     AddController {
@@ -78,7 +82,11 @@ pub(super) async fn run(args: MetadataQuorumArgs) -> anyhow::Result<ExitCode> {
     let Some(action) = args.action else { return unsafe_recover::run(&args.recovery).await };
     args.recovery.refuse_with_describe()?;
     match action {
-        Action::Describe { status, replication, human_readable } => {
+        Action::Describe { json: true, .. } => {
+            let (cluster, endpoints) = args.nodes.connect(CLIENT).await?;
+            print_json(&describe_quorum(&cluster, endpoints).await?.to_json())?;
+        }
+        Action::Describe { status, replication, human_readable, .. } => {
             describe(&args.nodes, status, replication, human_readable).await?;
         }
         Action::AddController { controller_id, dry_run } => {
@@ -92,7 +100,7 @@ pub(super) async fn run(args: MetadataQuorumArgs) -> anyhow::Result<ExitCode> {
                 quorum = describe_quorum(&cluster, endpoints).await?;
             }
             let message = voters::added(&quorum, (newcomer, directory), &file, dry_run);
-            writeln!(std::io::stdout(), "{message}")?;
+            writeln!(output::stdout(), "{message}")?;
         }
         Action::RemoveController {
             controller_id,
@@ -129,7 +137,7 @@ async fn describe(
     }
     let (cluster, endpoints) = nodes.connect(CLIENT).await?;
     let quorum = describe_quorum(&cluster, endpoints).await?;
-    let mut out = BufWriter::new(std::io::stdout());
+    let mut out = BufWriter::new(output::stdout());
     if status {
         quorum.print_status(&mut out)?;
     } else {

@@ -9,6 +9,7 @@ use anyhow::{Context, bail};
 use clap::Args;
 
 use crate::broker::load;
+use crate::output;
 use ottla_broker::unsafe_recovery::StoppedNode;
 use ottla_controller::unsafe_recovery::Survivor;
 use ottla_log::LogDirectory;
@@ -61,7 +62,7 @@ pub(super) async fn run(args: &RecoveryArgs) -> anyhow::Result<ExitCode> {
 async fn recover(node: &StoppedNode, yes: bool) -> anyhow::Result<()> {
     let survivor = node.survivor().await?;
     let cluster_id = node.directory().cluster_id();
-    let mut out = std::io::stdout();
+    let mut out = output::stdout();
     write!(out, "{}", explain(node.directory(), &survivor))?;
     out.flush()?;
     if !yes {

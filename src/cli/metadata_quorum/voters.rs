@@ -4,6 +4,7 @@ use std::io::Write;
 
 use anyhow::{Context, ensure};
 
+use crate::output;
 use crate::quorum_table::Quorum;
 use ottla_client::Cluster;
 use ottla_client::properties::Properties;
@@ -81,7 +82,7 @@ pub(super) async fn remove(
     if !is_dry {
         cluster.remove_raft_voter(node, directory).await?;
     }
-    let mut out = std::io::stdout();
+    let mut out = output::stdout();
     let done = if is_dry { "DRY RUN of removing " } else { "Removed " };
     writeln!(out, "{done}KRaft controller {node} with directory id {directory}")?;
     if unregisters {

@@ -8,6 +8,7 @@ use clap::Args;
 
 use crate::findings::{NOT_READY, PROBLEM, Progress, list, print};
 use crate::mirror::patterns;
+use crate::output::escaped;
 use crate::table::Table;
 use ottla_client::Cluster;
 use ottla_client::mirrors::{GroupState, MirrorStatus, Phase};
@@ -52,7 +53,7 @@ pub(super) async fn run(cluster: &Cluster, args: &StatusArgs) -> anyhow::Result<
     };
     let view = MirrorsView::of(&status, args.partitions || args.json);
     print(&match args.json {
-        true => serde_json::to_string_pretty(&view)? + "\n",
+        true => escaped(&serde_json::to_string_pretty(&view)?) + "\n",
         false => text(&view) + &why_behind(&status),
     })?;
     Ok(if is_timed_out {

@@ -21,8 +21,10 @@ use std::time::Duration;
 
 use anyhow::bail;
 use clap::{ArgGroup, Args};
+use serde_json::json;
 
 use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::output::{self, print_json};
 use ottla_client::ClusterOptions;
 use ottla_client::options::Endpoints;
 use ottla_client::reassignments::Reassignment;
@@ -61,6 +63,9 @@ pub struct ReassignPartitionsArgs {
     /// List the unfinished reassignments
     #[arg(long)]
     list: bool,
+    /// Print JSON, with --list
+    #[arg(long, conflicts_with_all = ["generate", "execute", "verify", "cancel"])]
+    json: bool,
 
     /// The topics, with --generate: {"version": 1, "topics": [{"topic": "orders"}]}
     #[arg(long, value_name = "FILE", requires = "generate")]
@@ -136,7 +141,16 @@ pub(super) async fn run(args: ReassignPartitionsArgs) -> anyhow::Result<ExitCode
         (None, Some(plan)) => execute::cancel(&cluster, &plan, args.preserve_throttles).await?,
         (None, None) if args.list => {
             let found = cluster.reassignments(None).await?;
-            print_line(&listed(found.iter()))?;
+            let values = found.iter().map(|(name, it)| {
+                json!({
+                    "topic": name.topic, "partition": name.partition, "replicas": it.replicas,
+                    "adding_replicas": it.adding, "removing_replicas": it.removing,
+                })
+            });
+            match args.json {
+                true => print_json(&values.collect())?,
+                false => print_line(&listed(found.iter()))?,
+            }
         }
         (None, None) => bail!("--reassignment-json-file is missing"),
     }
@@ -173,7 +187,7 @@ pub(super) fn plural(count: usize) -> &'static str {
 
 /// Prints a line at once: what comes next may fail, and what was printed is needed then.
 fn print_line(line: &str) -> std::io::Result<()> {
-    let mut out = std::io::stdout();
+    let mut out = output::stdout();
     writeln!(out, "{line}")?;
     out.flush()
 }

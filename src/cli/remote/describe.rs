@@ -3,8 +3,10 @@
 use std::process::ExitCode;
 
 use anyhow::{Context, bail};
+use serde_json::{Value, json};
 
 use crate::findings::{PROBLEM, list, print};
+use crate::output::json_text;
 use crate::table::Table;
 use ottla_client::Cluster;
 use ottla_client::remote_logs::RemoteLogs;
@@ -14,7 +16,7 @@ use ottla_types::text::size;
 use ottla_types::{Offset, TopicId, TopicIdPartition};
 
 /// Prints the tables. `if_none` stands in the place of the first if that has no rows.
-pub(super) fn run(logs: &RemoteLogs, if_none: &str) -> anyhow::Result<ExitCode> {
+pub(super) fn run(logs: &RemoteLogs, if_none: &str, as_json: bool) -> anyhow::Result<ExitCode> {
     let notices: Vec<String> = logs.notices().map(|(_, notice)| notice).collect();
     let unknown = logs.partitions.iter();
     let unknown: Vec<String> =
@@ -29,7 +31,7 @@ pub(super) fn run(logs: &RemoteLogs, if_none: &str) -> anyhow::Result<ExitCode> 
     text += &list("Leftovers", leftovers(logs));
     text += &list("Problems", &notices);
     text += &list("Not known", &unknown);
-    print(&text)?;
+    print(&if as_json { json_text(&to_json(logs, &notices)) } else { text })?;
     if !notices.is_empty() {
         return Ok(ExitCode::from(PROBLEM));
     }
@@ -37,6 +39,29 @@ pub(super) fn run(logs: &RemoteLogs, if_none: &str) -> anyhow::Result<ExitCode> 
         bail!("{} could not be described", count(unknown.len(), "partition"));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn to_json(logs: &RemoteLogs, problems: &[String]) -> Value {
+    let partitions = logs.partitions.iter().map(|(name, described)| match described {
+        Err(failure) => json!({"topic": name.topic, "partition": name.partition, "error": failure.to_string()}),
+        Ok((leader, log)) => {
+            let remote = |number: i64| (log.is_claimed || !log.is_tiered).then_some(number);
+            json!({
+                "topic": name.topic, "partition": name.partition, "leader": leader, "log_start_offset": log.log_start_offset,
+                "local_start_offset": log.local_start_offset, "log_end_offset": log.log_end_offset, "local_bytes": log.local_bytes,
+                "remote_end_offset": remote(log.tiered_end_offset), "objects": remote(log.objects),
+                "remote_bytes": remote(log.remote_bytes), "pending_bytes": remote(log.pending_bytes),
+                "deleting_objects": log.deleting_objects, "diverged_objects": log.diverged_objects,
+            })
+        }
+    });
+    let stores = logs.stores.iter().map(|(broker, (url, it))| {
+        json!({
+            "broker": broker, "url": url, "puts": it.puts, "gets": it.gets, "heads": it.heads, "lists": it.lists, "deletes": it.deletes,
+            "failed": it.failed, "uploaded_bytes": it.uploaded_bytes, "downloaded_bytes": it.downloaded_bytes, "cached_bytes": it.cache_bytes,
+        })
+    });
+    json!({"partitions": Value::from_iter(partitions), "stores": Value::from_iter(stores), "problems": problems})
 }
 
 fn partitions(logs: &RemoteLogs) -> Table {
@@ -119,9 +144,13 @@ fn leftovers(logs: &RemoteLogs) -> Vec<String> {
 }
 
 /// Prints a row for each object that can be read. Its key is relative to the cluster's folder in the store.
-pub(super) async fn objects(cluster: &Cluster, logs: &RemoteLogs) -> anyhow::Result<ExitCode> {
+pub(super) async fn objects(
+    cluster: &Cluster,
+    logs: &RemoteLogs,
+    as_json: bool,
+) -> anyhow::Result<ExitCode> {
     let columns = [("TOPIC", 15), ("PARTITION", 9), ("OFFSETS", 15), ("BYTES", 10), ("KEY", 0)];
-    let mut table = Table::new(&columns);
+    let (mut table, mut values) = (Table::new(&columns), Vec::new());
     for name in logs.partitions.keys() {
         let mut from = Some(Offset::ZERO);
         while let Some(offset) = from {
@@ -131,6 +160,13 @@ pub(super) async fn objects(cluster: &Cluster, logs: &RemoteLogs) -> anyhow::Res
                 TopicIdPartition { topic_id: TopicId(page.topic_id), partition: name.partition };
             for described in &page.segments {
                 let segment = described.to_segment();
+                if as_json {
+                    values.push(json!({
+                        "topic": name.topic, "partition": name.partition, "start_offset": described.start_offset,
+                        "end_offset": described.until, "bytes": segment.size_bytes(), "key": segment.key(partition).to_string(),
+                    }));
+                    continue;
+                }
                 table.row(vec![
                     name.topic.to_string(),
                     name.partition.to_string(),
@@ -142,7 +178,7 @@ pub(super) async fn objects(cluster: &Cluster, logs: &RemoteLogs) -> anyhow::Res
             from = page.next_page();
         }
     }
-    print(table.to_string().trim_start())?;
+    print(if as_json { json_text(&values.into()) } else { table.to_string() }.trim_start())?;
     Ok(ExitCode::SUCCESS)
 }
 

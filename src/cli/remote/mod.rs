@@ -41,6 +41,9 @@ pub struct RemoteArgs {
     /// List the objects instead, with --describe
     #[arg(long, conflicts_with = "verify")]
     objects: bool,
+    /// Print JSON, with --describe
+    #[arg(long, conflicts_with_all = ["verify"])]
+    json: bool,
     /// Have the leaders download every object and compare its checksums
     #[arg(long)]
     verify: bool,
@@ -71,8 +74,8 @@ pub(super) async fn run(args: RemoteArgs) -> anyhow::Result<ExitCode> {
     }
     match (args.verify, args.objects) {
         (true, _) => verify::run(&cluster, &logs).await,
-        (false, true) => describe::objects(&cluster, &logs).await,
-        (false, false) => describe::run(&logs, &none_tiered(None)),
+        (false, true) => describe::objects(&cluster, &logs, args.json).await,
+        (false, false) => describe::run(&logs, &none_tiered(None), args.json),
     }
 }
 

@@ -4,25 +4,45 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use bytes::Bytes;
+use clap::ValueEnum;
 
 use super::{decide, file};
 use ottla_client::Cluster;
 use ottla_client::consumed::ConsumedRecord;
 use ottla_client::options::ConsumerOptions;
 use ottla_record::Header;
-use ottla_schema::Parsed;
 use ottla_schema::framing::{self, KEY_HEADER, VALUE_HEADER};
 use ottla_schema::reader::Reader;
 use ottla_schema::registry::{Change, ChangeResponse, Registry, Version};
+use ottla_schema::{Notation, Parsed};
 use ottla_types::Monotonic;
 
 /// The shortest time between two looks for new schemas.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
+/// How JSON stands for the values of records with schemas.
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub(crate) enum JsonEncoding {
+    /// Avro's and Protobuf's own, as in Confluent's tools
+    Standard,
+    /// With decimals, dates and times as people type them
+    Readable,
+}
+
+impl From<JsonEncoding> for Notation {
+    fn from(encoding: JsonEncoding) -> Notation {
+        match encoding {
+            JsonEncoding::Standard => Notation::Standard,
+            JsonEncoding::Readable => Notation::Readable,
+        }
+    }
+}
+
 /// Writes JSON lines as a schema wants them.
 pub(crate) struct Encoder {
+    notation: Notation,
     id: i32,
     schema: Parsed,
 }
@@ -35,6 +55,7 @@ impl Encoder {
         options: &ConsumerOptions,
         (topic, part): (&str, &str),
         schema: &str,
+        notation: Notation,
     ) -> anyhow::Result<Encoder> {
         let path = Path::new(schema);
         let registered = if path.is_file() {
@@ -54,14 +75,29 @@ impl Encoder {
                 format!("'{schema}' is neither a file nor a subject of the schema registry")
             })?,
         };
-        Ok(Encoder { id: version.id, schema: registry.parse(&version)? })
+        Ok(Encoder { notation, id: version.id, schema: registry.parse(&version)? })
     }
 
     /// Encodes a line, which is JSON.
     pub fn encode(&self, line: &Bytes, number: u64) -> anyhow::Result<Bytes> {
-        let text = std::str::from_utf8(line);
-        let encoded = text.map_err(anyhow::Error::new).and_then(|it| Ok(self.schema.encode(it)?));
-        let data = encoded.with_context(|| format!("line {number} does not fit the schema"))?;
+        let unfit = || format!("line {number} does not fit the schema");
+        let text = str::from_utf8(line).with_context(unfit)?;
+        let data = self.schema.encode_in(self.notation, text, None).map_err(|fault| {
+            let others =
+                [(Notation::Readable, "readable"), (Notation::Standard, "standard")].into_iter();
+            let taken = others.filter(|(it, _)| {
+                self.notation == Notation::Either && self.schema.encode_in(*it, text, None).is_ok()
+            });
+            let names: Vec<&str> = taken.map(|(_, name)| name).collect();
+            match names[..] {
+                [] => anyhow!("{}: {fault}", unfit()),
+                _ => anyhow!(
+                    "{}: {fault}; if it is meant in one JSON encoding, say --json-encoding {}",
+                    unfit(),
+                    names.join(" or ")
+                ),
+            }
+        })?;
         Ok(framing::join(self.id, &data).into())
     }
 }
@@ -70,13 +106,14 @@ impl Encoder {
 pub(crate) struct Decoder {
     cluster: Arc<Cluster>,
     options: ConsumerOptions,
+    notation: Notation,
     /// With the time at which the registry was read.
     reader: Option<(Reader, Monotonic)>,
 }
 
 impl Decoder {
-    pub fn new(cluster: Arc<Cluster>, options: ConsumerOptions) -> Decoder {
-        Decoder { cluster, options, reader: None }
+    pub fn new(cluster: Arc<Cluster>, options: ConsumerOptions, notation: Notation) -> Decoder {
+        Decoder { cluster, options, notation, reader: None }
     }
 
     /// Puts JSON in the place of a key or value whose schema is known.
@@ -95,11 +132,11 @@ impl Decoder {
     ) -> anyhow::Result<Option<Bytes>> {
         let Some(bytes) = &field else { return Ok(None) };
         let header = header.as_deref();
-        if header.and_then(framing::in_header).is_none() && framing::split(bytes).is_none() {
+        if framing::named(bytes, header).is_none() {
             return Ok(field);
         }
         if let Some((reader, _)) = &mut self.reader
-            && let Some(decoded) = reader.decode(bytes, header)
+            && let Some(decoded) = reader.decode_in(self.notation, bytes, header)
         {
             return Ok(Some(decoded.json.into()));
         }
@@ -109,7 +146,7 @@ impl Decoder {
         }
         let registry: Registry = self.cluster.schemas(&self.options).await?;
         let (reader, _) = self.reader.insert((Reader::new(Arc::new(registry)), now));
-        let decoded = reader.decode(bytes, header);
+        let decoded = reader.decode_in(self.notation, bytes, header);
         Ok(decoded.map_or(field, |decoded| Some(decoded.json.into())))
     }
 }

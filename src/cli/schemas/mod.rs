@@ -13,8 +13,10 @@ use std::process::ExitCode;
 
 use anyhow::{Context, anyhow, bail};
 use clap::{Args, Subcommand};
+use serde_json::{Value, json};
 
 use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::output::{self, json_text};
 use crate::transactions::table::table;
 use file::FileArgs;
 use ottla_client::options::ConsumerOptions;
@@ -43,6 +45,9 @@ enum Action {
         /// Also those that were deleted, but not for good
         #[arg(long)]
         deleted: bool,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
     },
     /// Print the text of a schema
     #[command(disable_version_flag = true)]
@@ -56,6 +61,9 @@ enum Action {
         /// The schema with this id, whatever its subject
         #[arg(long, conflicts_with = "subject")]
         id: Option<i32>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
     },
     /// Register a schema as the next version of a subject, if it is compatible
     Register {
@@ -115,8 +123,8 @@ pub(super) async fn run(args: SchemasArgs) -> anyhow::Result<ExitCode> {
     };
     let mut code = ExitCode::SUCCESS;
     let text = match args.action {
-        Action::List { deleted } => list(&registry().await?, deleted),
-        Action::Show { subject, version, id } => {
+        Action::List { deleted, json } => list(&registry().await?, deleted, json),
+        Action::Show { subject, version, id, json } => {
             let registry = registry().await?;
             let found = match (subject, id) {
                 (Some(subject), _) => {
@@ -124,7 +132,7 @@ pub(super) async fn run(args: SchemasArgs) -> anyhow::Result<ExitCode> {
                 }
                 (None, id) => registry.schema_by_id(id.unwrap_or_default(), None)?,
             };
-            laid_out(&found.content) + "\n"
+            if json { json_text(&to_json(&found)) } else { laid_out(&found.content) + "\n" }
         }
         Action::Register { subject, file } => {
             let schema = file.read()?;
@@ -160,7 +168,7 @@ pub(super) async fn run(args: SchemasArgs) -> anyhow::Result<ExitCode> {
             deleted(&decide(&cluster, &change).await?)
         }
     };
-    std::io::stdout().write_all(text.as_bytes())?;
+    output::stdout().write_all(text.as_bytes())?;
     Ok(code)
 }
 
@@ -170,10 +178,20 @@ pub(crate) async fn decide(cluster: &Cluster, change: &Change) -> anyhow::Result
     Ok(changed.outcome.ok_or_else(|| anyhow!("the registry has not answered"))??)
 }
 
-fn list(registry: &Registry, deleted: bool) -> String {
+fn to_json(it: &SchemaVersion) -> Value {
+    json!({
+        "subject": it.subject, "version": it.version, "id": it.id, "type": it.content.schema_type.name(), "deleted": it.deleted,
+        "schema": laid_out(&it.content),
+    })
+}
+
+fn list(registry: &Registry, deleted: bool, as_json: bool) -> String {
     let deleted = if deleted { Deleted::Included } else { Deleted::Hidden };
     let filter = SchemaFilter { deleted, latest_only: true, ..SchemaFilter::default() };
     let listed = registry.schemas(&filter, Page::default());
+    if as_json {
+        return json_text(&listed.iter().map(to_json).collect());
+    }
     if listed.is_empty() {
         return "No schema is registered.\n".to_owned();
     }

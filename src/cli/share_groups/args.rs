@@ -77,6 +77,9 @@ pub struct ShareGroupsArgs {
     /// Show more, with --describe
     #[arg(long)]
     pub(super) verbose: bool,
+    /// Print JSON, with --list and --describe
+    #[arg(long, conflicts_with_all = ["delete", "reset_offsets", "delete_offsets", "wake", "cancel"])]
+    pub(super) json: bool,
 
     #[command(flatten)]
     chosen: SleeperArgs,

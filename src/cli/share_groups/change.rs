@@ -11,6 +11,7 @@ use crate::consumer_groups::reset::scenario::Scenario;
 use crate::consumer_groups::reset::{self, csv, scope};
 use crate::consumer_groups::{complain, exit_code};
 use crate::kafka_name;
+use crate::output;
 use crate::share_groups::args::ShareGroupsArgs;
 use crate::table::Table;
 use ottla_client::groups::PerGroup;
@@ -73,7 +74,7 @@ pub(super) async fn reset_offsets(
     }
     let plan = csv::Plan::from([(group, offsets)]);
     let text = if args.export { csv::write(&plan, true) + "\n" } else { reset::table(&plan) };
-    std::io::stdout().write_all(text.as_bytes())?;
+    output::data_stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -130,7 +131,7 @@ pub(super) async fn delete_offsets(
         };
         table.row(vec![topic.to_string(), status]);
     }
-    std::io::stdout().write_all(table.to_string().as_bytes())?;
+    output::stdout().write_all(table.to_string().as_bytes())?;
     Ok(exit_code(outcomes.values().all(Result::is_ok)))
 }
 

@@ -9,6 +9,7 @@
 mod args;
 mod change;
 mod describe;
+mod json;
 mod queue;
 mod sleepers;
 mod times;
@@ -18,7 +19,9 @@ use std::process::ExitCode;
 
 use crate::connection::connect;
 use crate::consumer_groups::{all_groups, complain, exit_code, list, options};
+use crate::group_json;
 use crate::kafka_name;
+use crate::output::{self, print_json};
 pub use args::ShareGroupsArgs;
 use args::{Action, View};
 use ottla_client::shares::admin::ShareGroupDescription;
@@ -47,6 +50,13 @@ async fn act(
     action: Action,
 ) -> anyhow::Result<ExitCode> {
     match action {
+        Action::List(states) if args.json => {
+            print_json(&group_json::listed(
+                &cluster.list_share_groups().await?,
+                &states.unwrap_or_default(),
+            ))?;
+            Ok(ExitCode::SUCCESS)
+        }
         Action::List(states) => list_groups(cluster, states.as_deref()).await,
         Action::Describe(view) => describe_groups(cluster, args, &view).await,
         Action::Delete if args.all_groups => {
@@ -73,7 +83,7 @@ async fn named_groups(cluster: &Cluster, args: &ShareGroupsArgs) -> anyhow::Resu
 
 async fn list_groups(cluster: &Cluster, states: Option<&[String]>) -> anyhow::Result<ExitCode> {
     let text = list::in_states(cluster.list_share_groups().await?, states);
-    std::io::stdout().write_all(text.as_bytes())?;
+    output::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -84,12 +94,19 @@ async fn describe_groups(
     view: &View,
 ) -> anyhow::Result<ExitCode> {
     let groups = named_groups(cluster, args).await?;
-    let mut is_whole = true;
+    let (mut is_whole, mut values) = (true, Vec::new());
     for (id, described) in cluster.describe_share_groups(&groups).await? {
-        let failure = match async { text_of(cluster, &described?, view, args.verbose).await }.await
-        {
+        let text = async {
+            if !args.json {
+                return text_of(cluster, &described?, view, args.verbose).await;
+            }
+            let (value, is_complete) = json::describe(cluster, &described?, view).await?;
+            values.push(value);
+            Ok((String::new(), is_complete))
+        };
+        let failure = match text.await {
             Ok((text, is_complete)) => {
-                std::io::stdout().write_all(text.as_bytes())?;
+                output::stdout().write_all(text.as_bytes())?;
                 is_whole &= is_complete;
                 continue;
             }
@@ -112,6 +129,9 @@ async fn describe_groups(
         };
         eprintln!("Error: {}", printable(&line));
         is_whole = false;
+    }
+    if args.json {
+        print_json(&values.into())?;
     }
     Ok(exit_code(is_whole))
 }

@@ -6,7 +6,7 @@ use crate::share_groups::times::{between, span};
 use crate::table::table;
 use ottla_client::shares::overview::QueueOverview;
 use ottla_types::TimestampMs;
-use ottla_types::text::printable;
+use ottla_types::text::{printable, shell_option};
 
 pub(super) fn text(queue: &QueueOverview, now: TimestampMs, is_verbose: bool) -> String {
     let group = printable(&queue.group.group_id);
@@ -28,7 +28,8 @@ pub(super) fn text(queue: &QueueOverview, now: TimestampMs, is_verbose: bool) ->
             let topic = printable(&letters.topic);
             text += &match letters.records {
                 Some(count) => format!(
-                    "\nDead letters in topic {topic}: {count}; 'ottla dlq list --group {group}' shows this group's.\n"
+                    "\nDead letters in topic {topic}: {count}; 'ottla dlq list {}' shows this group's.\n",
+                    shell_option("--group", &queue.group.group_id)
                 ),
                 None => format!(
                     "\nDead letters go to topic {topic}, which does not exist or is away.\n"

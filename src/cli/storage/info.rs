@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use serde_json::{Value, json};
+
 use crate::storage::node::directories;
 use ottla_config::BrokerConfig;
 use ottla_log::MetaProperties;
@@ -19,6 +21,7 @@ pub(super) struct Info {
     pub problems: Vec<String>,
     /// The fields of Kafka's line `Found metadata`.
     fields: Vec<String>,
+    cluster_id: Option<String>,
 }
 
 impl Info {
@@ -39,8 +42,8 @@ impl Info {
         if file.is_some() || info.meta.is_some() {
             let meta = info.meta.as_ref();
             let cluster_id = meta.and_then(|it| it.cluster_id.clone());
-            let cluster_id = cluster_id.or(file.and_then(|file| file.cluster_id));
-            info.fields.extend(cluster_id.map(|id| format!("cluster.id={id}")));
+            info.cluster_id = cluster_id.or(file.and_then(|file| file.cluster_id));
+            info.fields.extend(info.cluster_id.as_ref().map(|id| format!("cluster.id={id}")));
             let directory_id = meta.map(|it| it.directory_id).filter(|id| *id != DirectoryId::ZERO);
             info.fields.extend(directory_id.map(|id| format!("directory.id={id}")));
             let node_id = meta.map_or(config.node_id, |it| it.node_id);
@@ -69,6 +72,14 @@ impl Info {
         }
         first.cluster_id = first.cluster_id.take().or(meta.cluster_id);
         Ok(())
+    }
+
+    pub fn to_json(&self) -> Value {
+        let meta = self.meta.as_ref();
+        json!({
+            "cluster_id": self.cluster_id, "node_id": meta.map(|it| it.node_id), "directory_id": meta.map(|it| it.directory_id.to_string()),
+            "directories": self.found, "problems": self.problems,
+        })
     }
 
     pub fn text(&self) -> String {

@@ -30,6 +30,7 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
 
+use crate::output::{self, json_text};
 use crate::storage::backup::{Backup, Source};
 use crate::storage::format::{FormatArgs, Formatted};
 use crate::storage::info::Info;
@@ -60,7 +61,13 @@ enum Action {
     #[command(args_override_self = true)]
     Format(FormatArgs),
     /// Show which cluster and node the directories belong to
-    Info(NodeArgs),
+    Info {
+        #[command(flatten)]
+        node: NodeArgs,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
     /// Copy this node's data into a folder; run it on every node, then again with --paused while all are paused
     ///
     /// A backup has to show all nodes at the same moment. Run this on every node while the cluster runs: that
@@ -109,7 +116,7 @@ enum Action {
 }
 
 pub(super) async fn run(args: StorageArgs) -> anyhow::Result<ExitCode> {
-    let mut out = std::io::stdout();
+    let mut out = output::stdout();
     match args.action {
         Action::Format(format) => {
             let formatted =
@@ -117,9 +124,9 @@ pub(super) async fn run(args: StorageArgs) -> anyhow::Result<ExitCode> {
             formatted.notes.iter().for_each(|note| eprintln!("Note: {}", one_line(note)));
             write!(out, "{}", formatted.output)?;
         }
-        Action::Info(node) => {
+        Action::Info { node, json } => {
             let info = Info::of(&node.load(args.kafka_environment)?);
-            write!(out, "{}", info.text())?;
+            write!(out, "{}", if json { json_text(&info.to_json()) } else { info.text() })?;
             if !info.problems.is_empty() {
                 return Ok(ExitCode::FAILURE);
             }

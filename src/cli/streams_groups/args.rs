@@ -66,6 +66,9 @@ pub struct StreamsGroupsArgs {
     /// Show more, with --describe
     #[arg(long)]
     pub(super) verbose: bool,
+    /// Print JSON, with --list and --describe
+    #[arg(long, conflicts_with_all = ["delete", "reset_offsets", "delete_offsets"])]
+    pub(super) json: bool,
 
     /// Only show what would be reset
     #[arg(long)]

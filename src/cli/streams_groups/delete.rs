@@ -9,6 +9,7 @@ use anyhow::Context;
 use crate::consumer_groups::delete::{self, print_deleted, reason};
 use crate::consumer_groups::exit_code;
 use crate::kafka_name;
+use crate::output;
 use crate::streams_groups::internal_topics;
 use ottla_client::groups::PerGroup;
 use ottla_client::{ClientFailure, Cluster};
@@ -87,7 +88,7 @@ async fn delete_topics(
         ),
         false => format!("Deletion of some associated internal topics failed:{failures}"),
     };
-    writeln!(std::io::stdout(), "{text}")?;
+    writeln!(output::stdout(), "{text}")?;
     Ok(failures.is_empty())
 }
 

@@ -7,7 +7,9 @@ use std::process::ExitCode;
 
 use crate::consumer_groups::complain;
 use crate::consumer_groups::describe::{hint_at_tool, warn_of_open_transactions};
+use crate::group_json;
 use crate::kafka_name;
+use crate::output::{self, print_json};
 use crate::streams_groups::args::View;
 use crate::streams_groups::tables::{self, Progress};
 use ottla_client::log_offsets::LogPoint;
@@ -23,16 +25,36 @@ pub(super) async fn run(
     groups: &[String],
     view: View,
     is_verbose: bool,
+    as_json: bool,
 ) -> anyhow::Result<ExitCode> {
-    let mut is_whole = true;
+    let (mut is_whole, mut values) = (true, Vec::new());
     for (id, described) in cluster.describe_streams_groups(groups, view == View::Topology).await? {
         is_whole &= match described {
+            Ok(group) if as_json => {
+                let mut value = group_json::streams_group(&group);
+                match view {
+                    View::Offsets => {
+                        value["offsets"] =
+                            group_json::offsets(cluster, &cluster.as_consumers(&group).await?)
+                                .await?
+                    }
+                    View::Topology => {
+                        value["topology"] = group.processors.as_ref().map(processors::text).into()
+                    }
+                    View::Members | View::State => {}
+                }
+                values.push(value);
+                true
+            }
             Ok(group) => print(cluster, &group, view, is_verbose).await?,
             Err(failure) => {
                 report(cluster, &id, &failure).await?;
                 false
             }
         };
+    }
+    if as_json {
+        print_json(&values.into())?;
     }
     Ok(if is_whole { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -49,7 +71,7 @@ async fn report(cluster: &Cluster, id: &str, failure: &ClientFailure) -> std::io
         }
         _ => format!("cannot describe group '{id}': {failure}"),
     };
-    writeln!(std::io::stderr(), "Error: {}", printable(&line))
+    writeln!(output::stderr(), "Error: {}", printable(&line))
 }
 
 /// Returns false if there is nothing to show.
@@ -79,7 +101,7 @@ async fn print(
             return Ok(false);
         }
     };
-    let mut out = std::io::stdout();
+    let mut out = output::stdout();
     out.write_all(text.as_bytes())?;
     out.flush()?;
     if !kafka_name::is_used() {

@@ -18,7 +18,9 @@ use std::process::ExitCode;
 use crate::connection::connect;
 use crate::consumer_groups::describe::history;
 use crate::consumer_groups::{all_groups, complain, list, options};
+use crate::group_json;
 use crate::kafka_name;
+use crate::output::{self, print_json};
 use args::Action;
 pub use args::StreamsGroupsArgs;
 use ottla_client::Cluster;
@@ -51,13 +53,22 @@ async fn act(
         false => args.group.clone(),
     };
     match action {
-        Action::List(states) => {
-            let text = list::in_states(cluster.list_streams_groups().await?, states.as_deref());
-            std::io::stdout().write_all(text.as_bytes())?;
+        Action::List(states) if args.json => {
+            print_json(&group_json::listed(
+                &cluster.list_streams_groups().await?,
+                &states.unwrap_or_default(),
+            ))?;
             Ok(ExitCode::SUCCESS)
         }
-        Action::Describe(view) => describe::run(cluster, &groups, view, args.verbose).await,
-        Action::History => history::run(cluster, &groups, args.verbose).await,
+        Action::List(states) => {
+            let text = list::in_states(cluster.list_streams_groups().await?, states.as_deref());
+            output::stdout().write_all(text.as_bytes())?;
+            Ok(ExitCode::SUCCESS)
+        }
+        Action::Describe(view) => {
+            describe::run(cluster, &groups, view, args.verbose, args.json).await
+        }
+        Action::History => history::run(cluster, &groups, args.verbose, args.json).await,
         Action::Delete => delete::groups(cluster, &groups, args.delete_all_internal_topics).await,
         Action::ResetOffsets(scenario) => reset::run(cluster, args, &groups, &scenario).await,
         Action::DeleteOffsets(group) => delete::offsets(cluster, &group, &args.input_topic).await,

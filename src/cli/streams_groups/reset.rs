@@ -12,6 +12,7 @@ use crate::consumer_groups::reset::csv::{self, Plan};
 use crate::consumer_groups::reset::scenario::Scenario;
 use crate::consumer_groups::reset::{self, scope};
 use crate::consumer_groups::{complain, exit_code};
+use crate::output;
 use crate::streams_groups::args::StreamsGroupsArgs;
 use crate::streams_groups::internal_topics;
 use ottla_client::Cluster;
@@ -64,7 +65,7 @@ pub(super) async fn run(
         false if plan.is_empty() => "\n".to_owned(),
         false => reset::table_with_widths(&plan, 30, 15),
     };
-    std::io::stdout().write_all(text.as_bytes())?;
+    output::data_stdout().write_all(text.as_bytes())?;
     Ok(exit_code(is_whole))
 }
 

@@ -77,6 +77,9 @@ pub struct TopicsArgs {
     /// Leave internal topics out, with --list and --describe
     #[arg(long)]
     pub(super) exclude_internal: bool,
+    /// Print JSON, with --list and --describe
+    #[arg(long, conflicts_with_all = ["create", "alter", "delete"])]
+    pub(super) json: bool,
     /// How many partitions to ask for in one request, with --describe
     #[arg(long, value_name = "COUNT", default_value_t = 2000)]
     pub(super) partition_size_limit_per_response: i32,

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io::{self, Write};
 
+use serde_json::{Value, json};
+
 use ottla_client::description::{ConfigEntry, PartitionDescription, TopicDescription};
 use ottla_client::reassignments::Reassignment;
 use ottla_types::{NodeId, TopicId, TopicPartition};
@@ -17,6 +19,13 @@ pub(super) struct Surroundings {
 }
 
 impl Surroundings {
+    fn replication_factor(&self, topic: &TopicDescription) -> usize {
+        topic
+            .partitions
+            .first()
+            .map_or(0, |first| factor(first, self.reassignment(&topic.name, first)))
+    }
+
     fn reassignment(&self, topic: &str, partition: &PartitionDescription) -> Option<&Reassignment> {
         self.reassignments.get(&TopicPartition::new(topic, partition.partition.0))
     }
@@ -76,18 +85,55 @@ pub(super) fn print_topic(
     if selection.with_overrides {
         return Ok(());
     }
+    for (partition, reassignment) in selected(topic, configs, around, selection) {
+        print_partition_line(out, &topic.name, partition, reassignment)?;
+    }
+    Ok(())
+}
+
+fn selected<'a>(
+    topic: &'a TopicDescription,
+    configs: &[ConfigEntry],
+    around: &'a Surroundings,
+    selection: Selection,
+) -> impl Iterator<Item = (&'a PartitionDescription, Option<&'a Reassignment>)> {
     let min_isr = configs
         .iter()
         .find(|entry| entry.name == "min.insync.replicas")
         .and_then(|entry| entry.value.as_deref()?.parse().ok())
         .unwrap_or(1);
-    for partition in &topic.partitions {
-        let reassignment = around.reassignment(&topic.name, partition);
-        if selection.shows(partition, reassignment, min_isr, &around.live) {
-            print_partition_line(out, &topic.name, partition, reassignment)?;
-        }
-    }
-    Ok(())
+    let all = topic.partitions.iter().map(|it| (it, around.reassignment(&topic.name, it)));
+    all.filter(move |(partition, reassignment)| {
+        selection.shows(partition, *reassignment, min_isr, &around.live)
+    })
+}
+
+/// None if nothing of the topic is selected.
+pub(super) fn to_json(
+    topic: &TopicDescription,
+    configs: &[ConfigEntry],
+    around: &Surroundings,
+    selection: Selection,
+) -> Option<Value> {
+    let set: BTreeMap<_, _> =
+        configs.iter().filter(|it| !it.is_default).map(|it| (&it.name, &it.value)).collect();
+    let partitions = selected(topic, configs, around, selection).map(|(it, reassignment)| {
+        json!({
+            "partition": it.partition, "leader": it.leader, "leader_epoch": it.leader_epoch, "replicas": it.replicas, "isr": it.isr,
+            "elr": it.elr, "last_known_elr": it.last_known_elr,
+            "adding_replicas": reassignment.map_or(&[][..], |it| &it.adding),
+            "removing_replicas": reassignment.map_or(&[][..], |it| &it.removing),
+        })
+    });
+    let partitions: Vec<Value> = partitions.collect();
+    let is_shown = (selection.shows_topics() || !partitions.is_empty())
+        && !(selection.with_overrides && set.is_empty());
+    is_shown.then(|| {
+        json!({
+            "topic": topic.name, "topic_id": topic.topic_id.to_string(), "partition_count": topic.partitions.len(),
+            "replication_factor": around.replication_factor(topic), "configs": set, "partitions": partitions,
+        })
+    })
 }
 
 fn print_topic_line(
@@ -100,9 +146,7 @@ fn print_topic_line(
     if topic.topic_id != TopicId::ZERO {
         write!(out, "\tTopicId: {}", topic.topic_id)?;
     }
-    let first = topic.partitions.first();
-    let replication_factor =
-        first.map_or(0, |first| factor(first, around.reassignment(&topic.name, first)));
+    let replication_factor = around.replication_factor(topic);
     let configs: Vec<String> = set
         .iter()
         .map(|entry| format!("{}={}", entry.name, entry.value.as_deref().unwrap_or("null")))

@@ -15,9 +15,11 @@ use std::io::{BufWriter, Write};
 use std::process::ExitCode;
 
 use anyhow::bail;
+use serde_json::json;
 
 use crate::connection::{connect, warn_of_unknown};
 use crate::kafka_name;
+use crate::output::{self, print_json};
 use args::Action;
 pub use args::TopicsArgs;
 use describe::{Selection, Surroundings};
@@ -50,7 +52,7 @@ pub(super) async fn run(args: TopicsArgs) -> anyhow::Result<ExitCode> {
     if let Err(error) = outcome.await {
         if kafka_name::is_used() {
             let words = kafka_name::words(&error);
-            writeln!(std::io::stdout(), "Error while executing topic command : {words}")?;
+            writeln!(output::stdout(), "Error while executing topic command : {words}")?;
         }
         return Err(error);
     }
@@ -77,7 +79,7 @@ async fn create(cluster: &Cluster, args: &TopicsArgs, topic: &NewTopic) -> anyho
     }
     match cluster.create_topic(topic).await {
         Ok(()) => {
-            writeln!(std::io::stdout(), "Created topic {}.", topic.name)?;
+            writeln!(output::stdout(), "Created topic {}.", topic.name)?;
             Ok(())
         }
         Err(failure)
@@ -90,8 +92,12 @@ async fn create(cluster: &Cluster, args: &TopicsArgs, topic: &NewTopic) -> anyho
 }
 
 async fn list(cluster: &Cluster, args: &TopicsArgs) -> anyhow::Result<()> {
-    let mut out = BufWriter::new(std::io::stdout());
-    for topic in matching(cluster, args).await? {
+    let topics = matching(cluster, args).await?;
+    if args.json {
+        return Ok(print_json(&topics.iter().map(|topic| json!({"topic": topic})).collect())?);
+    }
+    let mut out = BufWriter::new(output::stdout());
+    for topic in topics {
         writeln!(out, "{topic}")?;
     }
     Ok(out.flush()?)
@@ -118,9 +124,16 @@ async fn describe(cluster: &Cluster, args: &TopicsArgs) -> anyhow::Result<()> {
         at_min_isr: args.at_min_isr_partitions,
         with_overrides: args.topics_with_overrides,
     };
-    let mut out = BufWriter::new(std::io::stdout());
-    for topic in &descriptions {
-        let configs = configs.get(&topic.name).map(Vec::as_slice).unwrap_or_default();
+    let described = descriptions
+        .iter()
+        .map(|it| (it, configs.get(&it.name).map(Vec::as_slice).unwrap_or_default()));
+    if args.json {
+        let topics = described
+            .filter_map(|(topic, configs)| describe::to_json(topic, configs, &around, selection));
+        return Ok(print_json(&topics.collect())?);
+    }
+    let mut out = BufWriter::new(output::stdout());
+    for (topic, configs) in described {
         describe::print_topic(&mut out, topic, configs, &around, selection)?;
     }
     Ok(out.flush()?)

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use anyhow::bail;
 use clap::Args;
+use serde_json::json;
 
-use crate::transactions::table::table;
+use crate::transactions::table::table_or_json;
 use ottla_client::Cluster;
 use ottla_types::{NodeId, PartitionId, ProducerId, TimestampMs, TopicName, TopicPartition};
 
@@ -31,6 +32,7 @@ pub(super) async fn find(
     cluster: &Cluster,
     args: &FindHangingArgs,
     now: TimestampMs,
+    as_json: bool,
 ) -> anyhow::Result<String> {
     let partitions = partitions(cluster, args).await?;
     let limit_ms = args.max_transaction_timeout.saturating_mul(MS_PER_MINUTE);
@@ -53,16 +55,16 @@ pub(super) async fn find(
         !expected.contains(&(producer.producer_id, topic_partition.clone()))
     });
     let rows = hanging.map(|(topic_partition, producer)| {
-        vec![
-            topic_partition.topic.to_string(),
-            topic_partition.partition.to_string(),
-            producer.producer_id.to_string(),
-            producer.producer_epoch.to_string(),
-            producer.coordinator_epoch.to_string(),
-            producer.current_txn_start_offset.to_string(),
-            producer.last_timestamp.to_string(),
-            ((now.0 - producer.last_timestamp) / MS_PER_MINUTE).to_string(),
-        ]
+        json!([
+            topic_partition.topic,
+            topic_partition.partition,
+            producer.producer_id,
+            producer.producer_epoch,
+            producer.coordinator_epoch,
+            producer.current_txn_start_offset,
+            producer.last_timestamp,
+            (now.0 - producer.last_timestamp) / MS_PER_MINUTE,
+        ])
     });
     let header = [
         "Topic",
@@ -78,7 +80,7 @@ pub(super) async fn find(
     if !rows.is_empty() {
         eprintln!("WARN a running transaction is listed too if an ACL hides its transactional id");
     }
-    Ok(table(&header, &rows))
+    Ok(table_or_json(&header, rows, as_json))
 }
 
 async fn partitions(

@@ -14,15 +14,17 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
+use serde_json::json;
 
 use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::output::{self, json_text};
 use crate::timeline::line;
 use ottla_client::{Cluster, ClusterOptions};
 use ottla_types::clock::SystemClock;
 use ottla_types::{Clock, NodeId, ProducerIdAndEpoch, TimestampMs, TopicPartition};
 
 use hanging::FindHangingArgs;
-use table::table;
+use table::table_or_json;
 use waiting::WaitingArgs;
 
 /// List and describe transactions, and abort hanging ones
@@ -32,6 +34,9 @@ pub struct TransactionsArgs {
     connection: ConnectionArgs,
     #[command(flatten)]
     config_file: CommandConfigArgs,
+    /// Print JSON
+    #[arg(long, global = true)]
+    json: bool,
     #[command(subcommand)]
     action: Action,
 }
@@ -139,11 +144,12 @@ pub(super) async fn run(args: TransactionsArgs) -> anyhow::Result<ExitCode> {
     let options = ClusterOptions::from_properties(&servers, "ottla-transactions", &properties)?;
     let cluster = connect(options).await?;
     let now = SystemClock::new().wall();
+    let as_json = args.json;
     let text = match args.action {
-        Action::List(args) => list(&cluster, &args).await?,
-        Action::Describe(args) => describe(&cluster, &args.transactional_id, now).await?,
-        Action::DescribeProducers(args) => describe_producers(&cluster, &args).await?,
-        Action::FindHanging(args) => hanging::find(&cluster, &args, now).await?,
+        Action::List(args) => list(&cluster, &args, as_json).await?,
+        Action::Describe(args) => describe(&cluster, &args.transactional_id, now, as_json).await?,
+        Action::DescribeProducers(args) => describe_producers(&cluster, &args, as_json).await?,
+        Action::FindHanging(args) => hanging::find(&cluster, &args, now, as_json).await?,
         Action::Abort(args) => {
             abort(&cluster, &args).await?;
             String::new()
@@ -154,50 +160,62 @@ pub(super) async fn run(args: TransactionsArgs) -> anyhow::Result<ExitCode> {
             ended.with_context(|| format!("cannot end the transaction of `{id}`"))?;
             String::new()
         }
-        Action::Waiting(args) => waiting::explain(&cluster, &args, now).await?,
-        Action::Timeline(args) => timeline(&cluster, args.transactional_id.as_deref()).await?,
+        Action::Waiting(args) => waiting::explain(&cluster, &args, now, as_json).await?,
+        Action::Timeline(args) => {
+            timeline(&cluster, args.transactional_id.as_deref(), as_json).await?
+        }
     };
-    std::io::stdout().write_all(text.as_bytes())?;
+    output::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 
-async fn list(cluster: &Cluster, args: &ListArgs) -> anyhow::Result<String> {
+async fn list(cluster: &Cluster, args: &ListArgs, as_json: bool) -> anyhow::Result<String> {
     let longer_than = args.duration_filter.filter(|limit| *limit >= 0);
     let pattern = args.transactional_id_pattern.as_deref();
     let listed = cluster.list_transactions(&[], longer_than, pattern).await?;
-    let rows = listed.into_iter().map(|it| {
-        [it.id, it.coordinator.to_string(), it.producer_id.to_string(), it.state].to_vec()
-    });
+    let rows =
+        listed.into_iter().map(|it| json!([it.id, it.coordinator, it.producer_id, it.state]));
     let header = ["TransactionalId", "Coordinator", "ProducerId", "TransactionState"];
-    Ok(table(&header, &rows.collect::<Vec<_>>()))
+    Ok(table_or_json(&header, rows, as_json))
 }
 
-async fn timeline(cluster: &Cluster, id: Option<&str>) -> anyhow::Result<String> {
+async fn timeline(cluster: &Cluster, id: Option<&str>, as_json: bool) -> anyhow::Result<String> {
     let interruptions = cluster.interruptions(id).await?;
+    if as_json {
+        let values = interruptions
+            .iter()
+            .map(|it| json!({"time_ms": it.at, "transactional_id": it.id, "text": it.sentence}));
+        return Ok(json_text(&values.collect()));
+    }
     if interruptions.is_empty() {
         return Ok("No aborted transaction and no fenced producer is remembered.\n".to_owned());
     }
     Ok(interruptions.iter().map(|it| line(it.at, &it.sentence) + "\n").collect())
 }
 
-async fn describe(cluster: &Cluster, id: &str, now: TimestampMs) -> anyhow::Result<String> {
+async fn describe(
+    cluster: &Cluster,
+    id: &str,
+    now: TimestampMs,
+    as_json: bool,
+) -> anyhow::Result<String> {
     let described = cluster.describe_transaction(id).await;
     let it = described.with_context(|| {
         format!("Failed to describe transaction state of transactional-id `{id}`")
     })?;
-    let or_none = |value: Option<i64>| value.map_or("None".to_owned(), |it| it.to_string());
     let partitions: Vec<String> = it.partitions.iter().map(ToString::to_string).collect();
-    let row = vec![
-        it.coordinator.to_string(),
-        id.to_owned(),
-        it.producer.id.to_string(),
-        it.producer.epoch.to_string(),
+    let duration_ms = it.started_at.map(|at| now.0 - at.0);
+    let row = json!([
+        it.coordinator,
+        id,
+        it.producer.id,
+        it.producer.epoch,
         it.state,
-        it.timeout_ms.to_string(),
-        or_none(it.started_at.map(|at| at.0)),
-        or_none(it.started_at.map(|at| now.0 - at.0)),
-        partitions.join(","),
-    ];
+        it.timeout_ms,
+        it.started_at,
+        duration_ms,
+        partitions
+    ]);
     let header = [
         "CoordinatorId",
         "TransactionalId",
@@ -209,12 +227,13 @@ async fn describe(cluster: &Cluster, id: &str, now: TimestampMs) -> anyhow::Resu
         "TransactionDurationMs",
         "TopicPartitions",
     ];
-    Ok(table(&header, &[row]))
+    Ok(table_or_json(&header, [row], as_json))
 }
 
 async fn describe_producers(
     cluster: &Cluster,
     args: &DescribeProducersArgs,
+    as_json: bool,
 ) -> anyhow::Result<String> {
     let topic_partition = args.partition.topic_partition();
     let node = args.broker_id.map(NodeId);
@@ -225,18 +244,15 @@ async fn describe_producers(
         format!("Failed to describe producers for partition {topic_partition} on {on}")
     })?;
     let rows = producers.into_iter().map(|it| {
-        let start = match it.current_txn_start_offset {
-            -1 => "None".to_owned(),
-            offset => offset.to_string(),
-        };
-        vec![
-            it.producer_id.to_string(),
-            it.producer_epoch.to_string(),
-            it.coordinator_epoch.to_string(),
-            it.last_sequence.to_string(),
-            it.last_timestamp.to_string(),
-            start,
-        ]
+        let start = Some(it.current_txn_start_offset).filter(|offset| *offset != -1);
+        json!([
+            it.producer_id,
+            it.producer_epoch,
+            it.coordinator_epoch,
+            it.last_sequence,
+            it.last_timestamp,
+            start
+        ])
     });
     let header = [
         "ProducerId",
@@ -246,7 +262,7 @@ async fn describe_producers(
         "LastTimestamp",
         "CurrentTransactionStartOffset",
     ];
-    Ok(table(&header, &rows.collect::<Vec<_>>()))
+    Ok(table_or_json(&header, rows, as_json))
 }
 
 async fn abort(cluster: &Cluster, args: &AbortArgs) -> anyhow::Result<()> {

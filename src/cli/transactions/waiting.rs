@@ -5,9 +5,12 @@ use std::collections::BTreeSet;
 
 use anyhow::ensure;
 use clap::Args;
+use serde_json::json;
 
+use crate::output::json_text;
 use ottla_client::Cluster;
 use ottla_client::waiting;
+use ottla_types::text::printable;
 use ottla_types::{TimestampMs, TopicName, TopicPartition};
 
 #[derive(Debug, Clone, Args)]
@@ -21,6 +24,7 @@ pub(super) async fn explain(
     cluster: &Cluster,
     args: &WaitingArgs,
     now: TimestampMs,
+    as_json: bool,
 ) -> anyhow::Result<String> {
     let topics: Vec<TopicName> = match &args.topic {
         Some(topic) => vec![TopicName::new(topic)],
@@ -46,9 +50,20 @@ pub(super) async fn explain(
         ensure!(!open.is_empty(), doubt);
         eprintln!("WARN {doubt}");
     }
+    if as_json {
+        let values = open.iter().map(|it| {
+            json!({
+                "topic": it.partition.topic, "partition": it.partition.partition, "first_offset": it.first_offset,
+                "producer_id": it.producer_id, "transactional_id": it.known.as_ref().map(|(id, _)| id), "text": waiting::explain(it, now),
+            })
+        });
+        return Ok(json_text(&values.collect()));
+    }
     if open.is_empty() {
         return Ok("Nobody waits: no transaction is open.\n".to_owned());
     }
-    let lines = open.iter().map(|transaction| waiting::explain(transaction, now) + "\n");
+    let lines = open
+        .iter()
+        .map(|transaction| format!("{}\n", printable(&waiting::explain(transaction, now))));
     Ok(lines.collect())
 }

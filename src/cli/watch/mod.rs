@@ -29,6 +29,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::MissedTickBehavior;
 
 use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::output;
 use ottla_client::{Cluster, ClusterOptions};
 use ottla_types::Monotonic;
 use poll::{Poller, groups};
@@ -142,7 +143,7 @@ impl Output {
             }
             Output::Screen(_) => {}
             Output::Lines(printed) => {
-                let mut out = std::io::stdout().lock();
+                let mut out = output::stdout();
                 for line in printed.changes(view) {
                     writeln!(out, "{line}")?;
                 }

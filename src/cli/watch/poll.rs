@@ -95,7 +95,8 @@ pub async fn groups(
             id: group.group_id.clone(),
             state: group.state.clone(),
             partitions: offsets.map(BTreeMap::len),
-            lag: offsets.map(|offsets| lag(offsets, &ends)),
+            // Without commits it is not known.
+            lag: offsets.filter(|offsets| !offsets.is_empty()).map(|offsets| lag(offsets, &ends)),
         }
     });
     Ok(counted.collect())

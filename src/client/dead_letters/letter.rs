@@ -8,6 +8,8 @@ use bytes::Bytes;
 use crate::consumed::ConsumedRecord;
 use ottla_record::delay::is_delay_header;
 use ottla_record::{Header, Record, Search};
+use ottla_schema::framing::{KEY_HEADER, VALUE_HEADER};
+use ottla_schema::reader::Reader;
 use ottla_types::share::dead_letter::{DELIVERY_COUNT, GROUP, MESSAGE, OFFSET, PARTITION, TOPIC};
 use ottla_types::{Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
 
@@ -233,6 +235,35 @@ impl Letter {
         content.headers.retain(|header| !served.contains(header));
         let value = Some((count + 1).to_string().into());
         content.set(Header { key: REDRIVE_COUNT.into(), value });
+        Ok(content)
+    }
+
+    /// Encodes the key and the value of `content`, if they were edited and `topic` has a schema for them.
+    pub(super) fn encoded(
+        &self,
+        mut content: Content,
+        topic: &TopicName,
+        schemas: &mut Reader,
+    ) -> Result<Content, Obstacle> {
+        let original = self.content.as_ref().ok();
+        for (part, field, before, header) in [
+            ("key", &mut content.key, original.and_then(|it| it.key.as_deref()), KEY_HEADER),
+            (
+                "value",
+                &mut content.value,
+                original.and_then(|it| it.value.as_deref()),
+                VALUE_HEADER,
+            ),
+        ] {
+            let Some(text) = field.as_deref().filter(|text| Some(*text) != before) else {
+                continue;
+            };
+            let header = Header::last_value(&content.headers, header).map(|value| &**value);
+            match schemas.replacement(&format!("{topic}-{part}"), before, text, header) {
+                Ok(encoded) => *field = encoded.map(Bytes::from).or(field.take()),
+                Err(fault) => return Err(Obstacle::Refused(format!("the new {part}: {fault}"))),
+            }
+        }
         Ok(content)
     }
 }

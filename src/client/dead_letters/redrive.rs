@@ -149,6 +149,10 @@ impl Run<'_> {
         let checked = self.scan.sources.check(&origin.source, Operation::Write).await?;
         let Redrive { edit, max_redrives, .. } = self.redrive;
         let content = checked.and_then(|_| letter.outgoing(edit, max_redrives.get()));
+        let content = content.and_then(|content| match &mut self.scan.schemas {
+            Some(schemas) => letter.encoded(content, &origin.source.topic, schemas),
+            None => Ok(content),
+        });
         if content.is_ok()
             && letter.takes_from_source(edit)
             && let Some(doubt) = self.scan.sources.doubt(origin, letter.written_at).await?

@@ -15,6 +15,7 @@ use crate::log_offsets::LogPoint;
 use crate::options::ConsumerOptions;
 use crate::reading::PageSize;
 use ottla_record::Search;
+use ottla_schema::reader::Reader;
 use ottla_types::{ErrorCode, Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
 
 const PAGE: PageSize = PageSize { records: 1_000, bytes: 512 << 10 };
@@ -105,6 +106,8 @@ pub struct Scan {
     pub(super) ledger: Ledger,
     pub(super) sources: Sources,
     pub(super) selection: Selection,
+    /// Encodes edits.
+    pub(super) schemas: Option<Reader>,
     options: ConsumerOptions,
     /// What is not read yet. No span is empty.
     spans: VecDeque<(PartitionId, Range<Offset>)>,
@@ -158,7 +161,13 @@ impl Scan {
             page: VecDeque::new(),
             unreadable,
             unsearched: 0,
+            schemas: None,
         })
+    }
+
+    /// Has a redrive encode the JSON of an edit, where consumers expect a schema.
+    pub fn encode_edits(&mut self, schemas: Reader) {
+        self.schemas = Some(schemas);
     }
 
     /// Takes the user's word that no source was deleted and created again since its

@@ -100,6 +100,10 @@ pub(super) fn fill_in_listeners(settings: &mut Settings<'_>, is_bitnami: bool) {
         };
         settings.fill_in(LISTENERS, bound.join(","));
     }
+    // As in confluent-local.
+    if listener_names(settings).iter().any(|name| name == "PLAINTEXT_HOST") {
+        settings.fill_in(PROTOCOLS, "PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT");
+    }
     let takes_http_port =
         endpoints(settings, LISTENERS).iter().any(|it| HTTP_PORTS.contains(&it.1));
     if takes_http_port {

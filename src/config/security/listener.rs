@@ -183,7 +183,8 @@ impl BearerConfig {
             None if handler.as_deref() == Some(UNSECURED) => KeySource::Unsecured,
             None => {
                 let message = format!(
-                    "OAUTHBEARER needs {JWKS}: without the issuer's keys anybody could make a token"
+                    "OAUTHBEARER needs {JWKS}: without the issuer's keys anybody could make a token. For tests, \
+                     sasl.server.callback.handler.class={UNSECURED} allows Kafka's unsecured tokens"
                 );
                 return Err(SettingFault::new(JWKS, message));
             }

@@ -2,16 +2,22 @@
 //!
 //! The request's timeout limits only the wait for remote storage. A new leader that does not know yet what lies there
 //! answers OFFSET_NOT_AVAILABLE, where Kafka's says that nothing does.
+//!
+//! Tagged fields of Ottla's own look up what lies at given offsets.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::dispatch::{Call, Handler, Outcome};
+use ottla_node::offset_lookups::Lookups;
 use ottla_protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
     ListOffsetsTopicResponse,
 };
+use ottla_protocol::own::offset_lookups::{LATER, OffsetLookup};
 use ottla_replication::{Isolation, ListOffset, ListOffsetCaller, ListedOffset, Replicas};
+use ottla_storage::{Offload, offload};
 use ottla_types::{ErrorCode, LeaderEpoch, TimestampMs, TopicName, TopicPartition};
 
 /// Returns the isolation level with that number.
@@ -32,6 +38,7 @@ const SINCE: [(TimestampMs, i16); 4] = [
 
 pub(crate) struct ListOffsets {
     pub replicas: Arc<Replicas>,
+    pub offload: Arc<dyn Offload>,
 }
 
 impl Handler for ListOffsets {
@@ -47,7 +54,8 @@ impl Handler for ListOffsets {
                 let topic_partitions = || topic_partitions(&request);
                 self.replicas.until_leading(topic_partitions, Duration::MAX).await;
             }
-            self.respond(request, version).await
+            let response = self.respond(&request, version).await;
+            self.with_lookups(request, response).await
         })
     }
 }
@@ -62,7 +70,7 @@ fn topic_partitions(request: &ListOffsetsRequest) -> Vec<TopicPartition> {
 }
 
 impl ListOffsets {
-    async fn respond(&self, request: ListOffsetsRequest, version: i16) -> ListOffsetsResponse {
+    async fn respond(&self, request: &ListOffsetsRequest, version: i16) -> ListOffsetsResponse {
         let isolation = isolation(request.isolation_level);
         let caller = match request.replica_id {
             0.. => ListOffsetCaller::Replica,
@@ -75,20 +83,59 @@ impl ListOffsets {
                 .any(|(special, since)| special.0 == requested.timestamp && version < *since)
         };
         let all = request.topics.iter().flat_map(|topic| &topic.partitions);
-        let known = topic_partitions(&request).into_iter().zip(all).filter(|(_, it)| is_known(it));
+        let known = topic_partitions(request).into_iter().zip(all).filter(|(_, it)| is_known(it));
         let wanted = known.map(|(name, requested)| (name, query(requested, caller))).collect();
         let timeout_ms = u64::try_from(request.timeout_ms).ok().filter(|ms| *ms > 0);
         let listed =
             self.replicas.list_offsets(wanted, timeout_ms.map(Duration::from_millis)).await;
         let mut listed = listed.into_iter();
-        let topics = request.topics.into_iter().map(|topic| {
+        let topics = request.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|requested| {
                 let found = is_known(requested).then(|| listed.next()).flatten();
                 response(requested, found.unwrap_or(Err(ErrorCode::UnsupportedVersion)))
             });
-            ListOffsetsTopicResponse { partitions: partitions.collect(), name: topic.name }
+            ListOffsetsTopicResponse { partitions: partitions.collect(), name: topic.name.clone() }
         });
-        ListOffsetsResponse { throttle_time_ms: 0, topics: topics.collect() }
+        ListOffsetsResponse { topics: topics.collect(), ..Default::default() }
+    }
+
+    /// Adds the lookups in partitions that were answered without an error: the client may describe those, and this
+    /// broker leads them.
+    async fn with_lookups(
+        &self,
+        request: ListOffsetsRequest,
+        mut response: ListOffsetsResponse,
+    ) -> ListOffsetsResponse {
+        if request.lookups.is_empty() {
+            return response;
+        }
+        let replicas = Arc::clone(&self.replicas);
+        let look_up = move || {
+            let answered = response.topics.iter().flat_map(|topic| {
+                let fine =
+                    topic.partitions.iter().filter(|it| it.error_code == ErrorCode::None.code());
+                fine.map(|it| TopicPartition::new(&*topic.name, it.partition_index))
+            });
+            let (mut answered, mut lookups) = (BTreeSet::from_iter(answered), Lookups::default());
+            for asked in request.lookups {
+                let Some(name) =
+                    answered.take(&TopicPartition::new(&*asked.topic, asked.partition))
+                else {
+                    continue;
+                };
+                let values = match replicas.partition(&name) {
+                    Ok(partition) if request.looks_up_outcomes => {
+                        lookups.outcomes(&partition.log(), &asked.values)
+                    }
+                    Ok(partition) => lookups.timestamps(&partition.log(), &asked.values),
+                    Err(_) => vec![LATER; asked.values.len()],
+                };
+                response.lookups.push(OffsetLookup { values, ..asked });
+            }
+            response
+        };
+        // The broker stops. Clients ask again for partitions that have no answer.
+        offload(&*self.offload, look_up).await.unwrap_or_default()
     }
 }
 

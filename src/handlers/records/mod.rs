@@ -69,7 +69,7 @@ pub(super) fn rows(
             max_bytes: parts.config.fetch_max_bytes,
             lost_brokers: Arc::clone(&parts.lost_brokers),
         }),
-        DispatchRow::new(ListOffsets { replicas: replicas() }),
+        DispatchRow::new(ListOffsets { replicas: replicas(), offload: searches.offload() }),
         DispatchRow::new(OffsetForLeaderEpoch { replicas: replicas() }),
         DispatchRow::new(DeleteRecords { replicas: replicas() }),
         DispatchRow::new(SearchRecords { replicas: replicas(), searches, schemas: schemas() }),

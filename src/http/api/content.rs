@@ -7,15 +7,18 @@ use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 use crate::error::{ApiError, Refused};
-use crate::extract::Named;
+use crate::extract::{Named, Params};
 use crate::node::Node;
 use crate::rights::{UserRights, on_topic};
 use ottla_client::consumed::ConsumedRecord;
 use ottla_client::reading::PageSize;
 use ottla_protocol::ApiKey;
+use ottla_record::Header;
+use ottla_schema::Notation;
+use ottla_schema::framing::{KEY_HEADER, VALUE_HEADER};
 use ottla_security::acl::Operation;
 use ottla_types::{Offset, TopicName, TopicPartition};
 
@@ -25,6 +28,15 @@ use ottla_types::{Offset, TopicName, TopicPartition};
 pub(super) enum MessagePart {
     Key,
     Value,
+}
+
+/// The form of the content.
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ContentParams {
+    /// True for the readable JSON that its schema makes of it.
+    #[serde(default)]
+    readable: bool,
 }
 
 /// Reads the record at an offset of a partition, if there is one.
@@ -53,6 +65,7 @@ pub(super) async fn record_at(
         ("partition" = i32, Path),
         ("offset" = i64, Path),
         ("part" = inline(MessagePart), Path),
+        ContentParams,
     ),
     responses(
         (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
@@ -63,6 +76,7 @@ pub(super) async fn show(
     State(node): State<Arc<Node>>,
     rights: UserRights,
     Named((name, partition, offset, part)): Named<(String, i32, i64, MessagePart)>,
+    Params(params): Params<ContentParams>,
 ) -> Result<Response, ApiError> {
     let no_message = || {
         let message =
@@ -82,13 +96,24 @@ pub(super) async fn show(
         Err(error) if error.code == "OFFSET_OUT_OF_RANGE" => return Err(no_message()),
         read => read?.ok_or_else(no_message)?,
     };
-    let (bytes, what) = match part {
-        MessagePart::Key => (record.key, "key"),
-        MessagePart::Value => (record.value, "value"),
+    let (bytes, what, schema_header) = match part {
+        MessagePart::Key => (record.key, "key", KEY_HEADER),
+        MessagePart::Value => (record.value, "value", VALUE_HEADER),
     };
     let Some(bytes) = bytes else {
         let message = format!("the {what} of this message is null");
         return Err(ApiError::new(StatusCode::NOT_FOUND, "NULL", message));
+    };
+    let bytes = match params.readable {
+        true => {
+            let header = Header::last_value(&record.headers, schema_header).map(|it| &**it);
+            let decoded = node.schemas.reader().decode_in(Notation::Readable, &bytes, header);
+            let unfit =
+                || ApiError::invalid(format!("the {what} of this message fits no known schema"));
+            decoded.ok_or_else(unfit)?.json.into_bytes()
+        }
+        // A slice would keep its whole batch in memory until the client has read it.
+        false => bytes.to_vec(),
     };
     let file = attachment(&format!("{name}-{partition}-{offset}.{what}"));
     let headers = [
@@ -97,8 +122,7 @@ pub(super) async fn show(
         (header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
         (header::CONTENT_DISPOSITION, file),
     ];
-    // A slice would keep its whole batch in memory until the client has read it.
-    Ok((headers, bytes.to_vec()).into_response())
+    Ok((headers, bytes).into_response())
 }
 
 /// The header that marks a response as a file. Topic names contain no characters that need escaping

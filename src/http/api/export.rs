@@ -34,15 +34,21 @@ use ottla_types::{ErrorCode, TimestampMs, TopicName};
 
 /// The time between two parts of a throttled export.
 const PACE: Duration = Duration::from_secs(2);
-/// A search with at most this limit is sorted by time. With a higher limit, messages are written as
-/// they are found.
-const MOST_SORTED: usize = 1_000;
-/// The most memory for the messages that are sorted. Further ones are read again in their turn.
-const SORTED_BYTES: usize = 2 << 20;
 /// Makes spreadsheets read the file as UTF-8.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
-const COLUMNS: [&str; 8] =
-    ["partition", "offset", "timestamp", "key", "key_is", "value", "value_is", "headers"];
+const COLUMNS: [&str; 11] = [
+    "partition",
+    "offset",
+    "timestamp",
+    "key",
+    "key_is",
+    "value",
+    "value_is",
+    "headers",
+    "transaction",
+    "key_decoded",
+    "value_decoded",
+];
 
 /// The selection of messages, and the format of the file.
 #[derive(Debug, Deserialize, IntoParams)]
@@ -123,11 +129,8 @@ impl ExportParams {
         }
     }
 
-    fn search(&self) -> Result<SearchParams, ApiError> {
-        if self.offset.is_some() {
-            return Err(ApiError::invalid("a search begins at no offset: leave 'offset' out"));
-        }
-        Ok(SearchParams {
+    fn search(&self) -> SearchParams {
+        SearchParams {
             query: self.query.clone().unwrap_or_default(),
             place: self.place,
             case: self.case,
@@ -135,8 +138,9 @@ impl ExportParams {
             json_path: self.json_path.clone(),
             partition: self.partition,
             from_ms: self.timestamp_ms,
+            offset: self.offset,
             limit: None,
-        })
+        }
     }
 }
 
@@ -162,7 +166,7 @@ pub(super) async fn export(
     let held = (node.stream_slot()?, node.memory.scan(&rights).await?);
     let limit = params.limit.unwrap_or(usize::MAX);
     let messages = match params.is_search() {
-        true => found(&node, &rights, &name, &params.search()?, limit).await?,
+        true => found(&node, &rights, &name, &params.search(), limit).await?,
         false => {
             let selection = Selection::of(&node, &rights, &name, &params.page()).await?;
             selected(Arc::clone(&node), selection, limit)
@@ -174,12 +178,14 @@ pub(super) async fn export(
         Format::Csv => ("text/csv; charset=utf-8", "csv", head(separator)),
     };
     let (format, throttles) = (params.format, node.clients.throttles(&rights));
+    let (mut schemas, topic) = (node.schemas.reader(), name.clone());
     let lines = messages.map(move |messages| {
         // Kept until the stream ends, and then given back.
         let _held = &held;
         let messages = messages.map_err(broken_off)?;
         let mut text = String::new();
-        for message in &messages {
+        for message in messages {
+            let message = &message.decoded(&mut schemas, &topic, None);
             match format {
                 Format::Jsonl => {
                     text.push_str(&serde_json::to_string(message).map_err(io::Error::other)?);
@@ -257,52 +263,16 @@ async fn found(
     params: &SearchParams,
     limit: usize,
 ) -> Result<Messages, ApiError> {
-    let mut events = begin(node, rights, name, params, limit.max(1)).await?;
-    let (node, topic) = (Arc::clone(node), TopicName::new(name));
-    if limit <= MOST_SORTED {
-        let is_backwards = params.order.is_some();
-        let sorted = async move {
-            let (mut all, mut memory_bytes) = (Vec::new(), 0);
-            while let Some(event) = events.next().await {
-                let Some(mut found) = matched(event)? else { continue };
-                memory_bytes += found.message.as_ref().map_or(0, Message::memory_bytes);
-                found.message.take_if(|_| memory_bytes > SORTED_BYTES);
-                all.push(found);
-            }
-            all.sort_by_key(|it| (it.timestamp_ms, it.place));
-            if is_backwards {
-                all.reverse();
-            }
-            Ok::<_, ApiError>(all)
-        };
-        let sorted = once(sorted).flat_map(|all| match all {
-            Ok(all) => futures::stream::iter(all).map(Ok).boxed(),
-            Err(error) => once(async { Err(error) }).boxed(),
-        });
-        return Ok(completed(node, rights.clone(), topic, sorted.boxed()));
-    }
+    let events = begin(node, rights, name, params, limit.max(1)).await?;
     let found = events.filter_map(|event| async { matched(event).transpose() });
-    Ok(completed(node, rights.clone(), topic, found.boxed()))
-}
-
-/// A message that a search has found.
-struct Found {
-    timestamp_ms: i64,
-    /// Its partition and offset.
-    place: (i32, i64),
-    /// None if it must be read again.
-    message: Option<Message>,
+    Ok(completed(Arc::clone(node), rights.clone(), TopicName::new(name), found.boxed()))
 }
 
 /// Returns the message in a search event, if it has one. An error if the search is incomplete,
 /// because messages would be missing from the file.
-fn matched(event: SearchEvent) -> Result<Option<Found>, ApiError> {
+fn matched(event: SearchEvent) -> Result<Option<Message>, ApiError> {
     match event {
-        SearchEvent::Match(message) => Ok(Some(Found {
-            timestamp_ms: message.timestamp_ms,
-            place: (message.partition, message.offset),
-            message: Some(message).filter(|message| !message.is_cut()),
-        })),
+        SearchEvent::Match(message) => Ok(Some(message)),
         SearchEvent::Progress(_) => Ok(None),
         SearchEvent::Done(done) => {
             check_readable(&done.unreadable)?;
@@ -323,18 +293,22 @@ fn completed(
     node: Arc<Node>,
     rights: UserRights,
     topic: TopicName,
-    found: BoxStream<'static, Result<Found, ApiError>>,
+    found: BoxStream<'static, Result<Message, ApiError>>,
 ) -> Messages {
-    let complete = move |found: Result<Found, ApiError>| {
+    let complete = move |found: Result<Message, ApiError>| {
         let (node, rights, topic) = (Arc::clone(&node), rights.clone(), topic.clone());
         async move {
             let found = found?;
-            if let Some(message) = found.message {
-                return Ok(vec![message]);
+            if !found.is_cut() {
+                return Ok(vec![found]);
             }
-            let record = record_at(&node, &rights, &topic, found.place).await?;
+            let record = record_at(&node, &rights, &topic, (found.partition, found.offset)).await?;
+            let whole = |record| Message {
+                transaction: found.transaction,
+                ..Message::of(record, usize::MAX)
+            };
             // It may have been deleted meanwhile.
-            Ok(record.map(|record| Message::of(record, usize::MAX)).into_iter().collect())
+            Ok(record.iter().map(whole).collect())
         }
     };
     found.then(complete).boxed()
@@ -363,9 +337,18 @@ fn row(out: &mut String, message: &Message, separator: char) -> io::Result<()> {
     };
     let place = format!("{}{separator}{}{separator}{time}", message.partition, message.offset);
     out.push_str(&place);
-    for (text, is_data) in
-        [(key.as_str(), true), (key_is, false), (&value, true), (value_is, false), (&headers, true)]
-    {
+    let [key_decoded, value_decoded] = [&message.key, &message.value]
+        .map(|data| data.as_ref().and_then(Data::readable).unwrap_or_default());
+    for (text, is_data) in [
+        (key.as_str(), true),
+        (key_is, false),
+        (&value, true),
+        (value_is, false),
+        (&headers, true),
+        (message.transaction.unwrap_or_default(), false),
+        (key_decoded, true),
+        (value_decoded, true),
+    ] {
         out.push(separator);
         match is_data {
             true => cell(out, text, separator),
@@ -392,17 +375,15 @@ mod tests {
             key,
             value,
             headers,
-            size_bytes: 0,
-            excerpt: None,
-            delay: None,
+            ..Message::default()
         };
         let trace = vec![("trace".to_owned(), data(b"7"))];
         for (message, expected) in [
-            (message(None, data(b""), vec![]), "null,,text,\r\n"),
-            (message(data(b"=1"), data(&[0xff, 0]), vec![]), "'=1,text,/wA=,base64,\r\n"),
+            (message(None, data(b""), vec![]), "null,,text,,,,\r\n"),
+            (message(data(b"=1"), data(&[0xff, 0]), vec![]), "'=1,text,/wA=,base64,,,,\r\n"),
             (
                 message(data(b"k"), data(b"a,b"), trace),
-                "k,text,\"a,b\",text,\"[[\"\"trace\"\",{\"\"text\"\":\"\"7\"\"}]]\"\r\n",
+                "k,text,\"a,b\",text,\"[[\"\"trace\"\",{\"\"text\"\":\"\"7\"\"}]]\",,,\r\n",
             ),
         ] {
             let mut out = String::new();

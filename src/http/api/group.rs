@@ -20,11 +20,12 @@ use ottla_client::activity::ActivityWanted;
 use ottla_client::groups::describe::{GroupDescription, MemberDescription};
 use ottla_client::groups::offsets::Offsets;
 use ottla_client::log_offsets::LogPoint;
+use ottla_client::offset_lookups::{Position, Unread};
 use ottla_client::shares::admin::ShareMember;
 use ottla_coordinator::history::Remembered;
 use ottla_node::history::rebalances::rebalances;
 use ottla_security::acl::{Operation, ResourceType};
-use ottla_types::{ErrorCode, Offset, TopicPartition};
+use ottla_types::{ErrorCode, Offset, TimestampMs, TopicPartition};
 
 /// The longest wait for leaders to report the ends of their logs.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -82,6 +83,10 @@ struct GroupOffset {
     end: Option<i64>,
     /// The consumer lag, in messages.
     lag: Option<i64>,
+    /// The age of the first message that the group has not read; 0 if there is none, null if it is not known.
+    lag_ms: Option<i64>,
+    /// Without a committed offset the lag is not known. It is at most this: all messages of the partition.
+    max_lag: Option<i64>,
     /// The member to which the partition is assigned.
     member_id: Option<String>,
 }
@@ -159,14 +164,20 @@ pub(super) async fn show(
     let partitions: BTreeSet<TopicPartition> =
         committed.keys().chain(readers.keys().copied()).cloned().collect();
     let wanted = ActivityWanted { groups: vec![id.clone()], ..Default::default() };
-    let (ends, remembered, activity) = tokio::join!(
+    let uncommitted = partitions.iter().filter(|it| !committed.contains_key(it)).cloned().collect();
+    let positions: Vec<_> =
+        committed.iter().map(|(partition, it)| (partition.clone(), it.offset)).collect();
+    let (starts, unread, ends, remembered, activity) = tokio::join!(
+        starts(&cluster, &uncommitted),
+        cluster.unread(positions, PATIENCE),
         cluster.log_offsets_now(&partitions, LogPoint::End, PATIENCE),
         rebalances(&own, &id, &node.reading),
         own.activity(&wanted),
     );
     let lags = activity?.lags.remove(&id).filter(|_| sees_all).unwrap_or_default();
     let lag_over_time = lags.iter().map(|at| LagAt { at_ms: at.at_ms, lag: at.records }).collect();
-    let offsets = offsets(&partitions, &committed, &ends, &readers);
+    let logs = Logs { starts, ends, unread, now: node.clock.wall() };
+    let offsets = offsets(&partitions, &committed, &logs, &readers);
     let mut view = view(group, streams, offsets, &remembered?, lag_over_time);
     view.rebalances.retain(|it| visible.text(&it.sentence));
     Ok(Json(view))
@@ -248,21 +259,47 @@ fn readers(members: &[MemberDescription]) -> BTreeMap<&TopicPartition, &str> {
     pairs.collect()
 }
 
+/// The start offsets of partitions, as far as their leaders answer soon.
+pub(super) async fn starts(
+    cluster: &Cluster,
+    partitions: &BTreeSet<TopicPartition>,
+) -> BTreeMap<TopicPartition, Offset> {
+    match partitions.is_empty() {
+        true => BTreeMap::new(),
+        false => cluster.log_offsets_now(partitions, LogPoint::Start, PATIENCE).await,
+    }
+}
+
+/// What the leaders have told of a group's partitions.
+struct Logs {
+    /// Only of those without a committed offset.
+    starts: BTreeMap<TopicPartition, Offset>,
+    ends: BTreeMap<TopicPartition, Offset>,
+    unread: BTreeMap<Position, Unread>,
+    now: TimestampMs,
+}
+
 fn offsets(
     partitions: &BTreeSet<TopicPartition>,
     committed: &Offsets,
-    ends: &BTreeMap<TopicPartition, Offset>,
+    logs: &Logs,
     readers: &BTreeMap<&TopicPartition, &str>,
 ) -> Vec<GroupOffset> {
     let offset = |topic_partition: &TopicPartition| {
         let committed = committed.get(topic_partition).map(|committed| committed.offset);
-        let end = ends.get(topic_partition).copied();
+        let end = logs.ends.get(topic_partition).copied();
+        let unread =
+            committed.and_then(|offset| logs.unread.get(&(topic_partition.clone(), offset)));
         GroupOffset {
             topic: topic_partition.topic.as_str().to_owned(),
             partition: topic_partition.partition.0,
             committed: committed.map(|offset| offset.0),
             end: end.map(|offset| offset.0),
             lag: end.zip(committed).map(|(end, committed)| end.since(committed).max(0)),
+            lag_ms: unread.map(|unread| unread.lag_ms(logs.now)),
+            max_lag: end
+                .zip(logs.starts.get(topic_partition))
+                .map(|(end, start)| end.since(*start).max(0)),
             member_id: readers.get(topic_partition).map(|&member| member.to_owned()),
         }
     };

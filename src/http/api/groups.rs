@@ -10,6 +10,7 @@ use axum::http::StatusCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use crate::api::group::starts;
 use crate::api::queues::list::share_groups;
 use crate::api::topic::topic_partitions;
 use crate::error::{ApiError, Refused};
@@ -20,12 +21,15 @@ use crate::visible::Visible;
 use ottla_client::groups::listing::{ListedGroup, STREAMS};
 use ottla_client::groups::offsets::Offsets;
 use ottla_client::log_offsets::LogPoint;
+use ottla_client::offset_lookups::Position;
 use ottla_client::{ClientFailure, Cluster};
 use ottla_security::acl::Operation;
 use ottla_types::{Offset, TopicPartition};
 
 /// The longest wait for the lags. The list is shown without them if they take longer.
 const PATIENCE: Duration = Duration::from_secs(3);
+/// The most partitions whose lag in time the list looks up. Each costs its leader a read.
+const MAX_LOOKUPS: usize = 5_000;
 
 /// All consumer groups, streams groups and share groups.
 #[derive(Debug, Serialize, ToSchema)]
@@ -44,6 +48,24 @@ struct GroupSummary {
     members: usize,
     /// The consumer lag, in messages; null if it is not known.
     lag: Option<i64>,
+    /// The age of the oldest message that the group has not read; null if it is not known.
+    lag_ms: Option<i64>,
+    /// The members' partitions that have messages and no committed offset. Their lag is not known, and not counted.
+    uncommitted_partitions: usize,
+}
+
+/// The lag of a group in the list.
+#[derive(Debug, Clone, Copy, Default)]
+struct Behind {
+    records: Option<i64>,
+    ms: Option<i64>,
+    uncommitted_partitions: usize,
+}
+
+/// The members of a group.
+struct Members {
+    count: usize,
+    assigned: BTreeSet<TopicPartition>,
 }
 
 /// The lag of a group with the offsets `committed`. None if nothing is committed, or if the end of
@@ -70,29 +92,32 @@ pub(super) async fn list(
     let cluster = node.own_client()?;
     let mut listed = cluster.list_committing_groups().await?;
     listed.retain(|group| visible.group(&group.group_id));
-    let ids: Vec<String> = listed.iter().map(|group| group.group_id.clone()).collect();
-    let lags = async {
-        let lags = tokio::time::timeout(PATIENCE, lags(&cluster, &visible, &ids)).await;
-        lags.unwrap_or_default()
+    let consumers = async {
+        let members = members(&cluster, &listed).await?;
+        let ids: Vec<String> = listed.iter().map(|group| group.group_id.clone()).collect();
+        let lags = tokio::time::timeout(PATIENCE, lags(&cluster, &visible, &ids, &members)).await;
+        Ok::<_, ClientFailure>((members, lags.unwrap_or_default()))
     };
-    let (members, lags, queues) = tokio::join!(
-        member_counts(&cluster, &listed),
-        lags,
-        share_groups(&cluster, &visible, PATIENCE)
-    );
-    let members = members?;
-    let groups =
-        listed.into_iter().map(|ListedGroup { group_id, state, group_type }| GroupSummary {
+    let (consumers, queues) = tokio::join!(consumers, share_groups(&cluster, &visible, PATIENCE));
+    let (members, lags) = consumers?;
+    let groups = listed.into_iter().map(|ListedGroup { group_id, state, group_type }| {
+        let behind = lags.get(&group_id).copied().unwrap_or_default();
+        GroupSummary {
             state,
             protocol: group_type.to_lowercase(),
-            members: members.get(&group_id).copied().unwrap_or_default(),
-            lag: lags.get(&group_id).copied(),
+            members: members.get(&group_id).map_or(0, |members| members.count),
+            lag: behind.records,
+            lag_ms: behind.ms,
+            uncommitted_partitions: behind.uncommitted_partitions,
             group_id,
-        });
+        }
+    });
     let queues = queues?.into_iter().map(|queue| GroupSummary {
         protocol: "share".to_owned(),
         members: queue.members,
         lag: queue.lag(),
+        lag_ms: None,
+        uncommitted_partitions: 0,
         group_id: queue.listed.group_id,
         state: queue.listed.state,
     });
@@ -101,11 +126,11 @@ pub(super) async fn list(
     Ok(Json(Groups { groups }))
 }
 
-/// The number of members of each group that can be described.
-async fn member_counts(
+/// The members of each group that can be described.
+async fn members(
     cluster: &Cluster,
     groups: &[ListedGroup],
-) -> Result<BTreeMap<String, usize>, ClientFailure> {
+) -> Result<BTreeMap<String, Members>, ClientFailure> {
     let ids = |are_streams: bool| -> Vec<String> {
         let some =
             groups.iter().filter(|it| it.group_type.eq_ignore_ascii_case(STREAMS) == are_streams);
@@ -113,11 +138,27 @@ async fn member_counts(
     };
     let consumers = cluster.describe_groups(&ids(false)).await?.into_values().flatten();
     let streams = cluster.describe_streams_groups(&ids(true), false).await?.into_values().flatten();
-    let counts = consumers.map(|it| (it.group_id, it.members.len()));
-    Ok(counts.chain(streams.map(|it| (it.group_id, it.members.len()))).collect())
+    let consumers = consumers.map(|group| {
+        let count = group.members.len();
+        (
+            group.group_id,
+            Members {
+                count,
+                assigned: group.members.into_iter().flat_map(|it| it.assignment).collect(),
+            },
+        )
+    });
+    let streams = streams
+        .map(|it| (it.group_id, Members { count: it.members.len(), assigned: BTreeSet::new() }));
+    Ok(consumers.chain(streams).collect())
 }
 
-async fn lags(cluster: &Cluster, visible: &Visible, groups: &[String]) -> BTreeMap<String, i64> {
+async fn lags(
+    cluster: &Cluster,
+    visible: &Visible,
+    groups: &[String],
+    members: &BTreeMap<String, Members>,
+) -> BTreeMap<String, Behind> {
     let committed = cluster.committed_offsets_of(groups).await.unwrap_or_default();
     let committed =
         committed.into_iter().filter_map(|(group, offsets)| Some((group, offsets.ok()?)));
@@ -125,11 +166,47 @@ async fn lags(cluster: &Cluster, visible: &Visible, groups: &[String]) -> BTreeM
     for (_, offsets) in &mut committed {
         offsets.retain(|partition, _| visible.topic(&partition.topic));
     }
-    let partitions: BTreeSet<TopicPartition> =
-        committed.iter().flat_map(|(_, offsets)| offsets.keys().cloned()).collect();
-    let ends = cluster.log_offsets_now(&partitions, LogPoint::End, PATIENCE).await;
-    let lags = committed.into_iter();
-    lags.filter_map(|(group, offsets)| Some((group, lag(&offsets, &ends)?))).collect()
+    let uncommitted = |group: &String, offsets: &Offsets| -> Vec<TopicPartition> {
+        let assigned = members.get(group).into_iter().flat_map(|members| &members.assigned);
+        assigned
+            .filter(|it| visible.topic(&it.topic) && !offsets.contains_key(it))
+            .cloned()
+            .collect()
+    };
+    let fresh: BTreeSet<_> =
+        committed.iter().flat_map(|(group, offsets)| uncommitted(group, offsets)).collect();
+    let partitions =
+        committed.iter().flat_map(|(_, offsets)| offsets.keys()).chain(&fresh).cloned().collect();
+    let (starts, ends) = tokio::join!(
+        starts(cluster, &fresh),
+        cluster.log_offsets_now(&partitions, LogPoint::End, PATIENCE)
+    );
+    let lagging = |offsets: &Offsets| -> Vec<Position> {
+        let positions = offsets.iter().map(|(partition, it)| (partition.clone(), it.offset));
+        positions
+            .filter(|(partition, offset)| ends.get(partition).is_none_or(|end| offset < end))
+            .collect()
+    };
+    let positions: Vec<_> =
+        committed.iter().flat_map(|(_, offsets)| lagging(offsets)).take(MAX_LOOKUPS).collect();
+    let (unread, now) = (cluster.unread(positions, PATIENCE / 3).await, cluster.clock().wall());
+    let lags = committed.into_iter().map(|(group, offsets)| {
+        let oldest = lagging(&offsets)
+            .iter()
+            .try_fold(0, |ms: i64, it| Some(ms.max(unread.get(it)?.lag_ms(now))));
+        let has_records =
+            |it: &&TopicPartition| starts.get(it).is_none_or(|start| Some(start) != ends.get(it));
+        let behind = Behind {
+            records: lag(&offsets, &ends),
+            ms: oldest.filter(|_| !offsets.is_empty()),
+            uncommitted_partitions: uncommitted(&group, &offsets)
+                .iter()
+                .filter(has_records)
+                .count(),
+        };
+        (group, behind)
+    });
+    lags.collect()
 }
 
 /// The groups that have committed offsets in a topic, or consume it as share groups.

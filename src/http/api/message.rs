@@ -7,12 +7,18 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::api::decoded::{Decoded, Typed};
 use crate::error::ApiError;
+use crate::node::Node;
+use crate::rights::UserRights;
+use ottla_client::Cluster;
 use ottla_client::consumed::{ConsumedRecord, TimestampKind};
+use ottla_client::dead_letters::letter::Content;
+use ottla_record::Header;
 use ottla_record::delay::{due_of, is_delay_header};
+use ottla_schema::framing::{KEY_HEADER, VALUE_HEADER};
 use ottla_schema::reader::Reader;
-use ottla_schema::{self as schema, framing};
-use ottla_types::TimestampMs;
+use ottla_types::{Offset, TimestampMs, TopicPartition};
 
 /// The most bytes shown of each key, value and header in a list of messages.
 pub(super) const MAX_SHOWN_BYTES: usize = 64 * 1024;
@@ -20,7 +26,7 @@ pub(super) const MAX_SHOWN_BYTES: usize = 64 * 1024;
 pub(super) const MAX_SHOWN_ALONE_BYTES: usize = 1 << 20;
 
 /// A record with its partition and offset.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, ToSchema)]
 pub(super) struct Message {
     pub partition: i32,
     pub offset: i64,
@@ -39,6 +45,12 @@ pub(super) struct Message {
     /// Only if it has the header `ottla.deliver.at` or `ottla.delay.ms`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delay: Option<Box<MessageDelay>>,
+    /// Only if its transaction is `aborted`, or `uncommitted` so far. Consumers with `read_committed` do not get it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub transaction: Option<&'static str>,
+    /// True if it lacks its key, value and headers.
+    #[serde(skip)]
+    pub is_stub: bool,
 }
 
 /// When a delayed record is delivered to share groups.
@@ -74,17 +86,55 @@ pub(super) struct Data {
     /// The content, deserialized with the schema that it refers to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     decoded: Option<Box<Decoded>>,
+    /// The same for truncated data. Its `json` is only the beginning of the readable form.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    decoded_beginning: Option<Box<Decoded>>,
+    /// To write a key or a value, instead of `text` or `base64`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    encode: Option<Box<Typed>>,
 }
 
-/// A key or a value, deserialized with its schema.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub(super) struct Decoded {
-    /// The data, as JSON.
-    json: String,
-    schema_id: i32,
-    /// The subject and the version under which the schema is registered.
-    subject: String,
-    version: i32,
+/// Converts a record that a client wants to write.
+pub(super) fn content_of(
+    node: &Node,
+    rights: &UserRights,
+    (key, value): (Option<Data>, Option<Data>),
+    headers: Vec<(String, Option<Data>)>,
+) -> Result<Content, ApiError> {
+    let header = |(name, value): (String, Option<Data>)| {
+        Ok(Header { key: name.into(), value: value.map(Data::read).transpose()? })
+    };
+    let headers = headers.into_iter().map(header).collect::<Result<Vec<_>, ApiError>>()?;
+    let field = |part: &str, data: Data, header| match data {
+        Data { encode: Some(typed), text: None, base64: None, .. } => {
+            let encoded =
+                typed.encode(node, rights, Header::last_value(&headers, header).map(|it| &**it));
+            encoded.map_err(|error| ApiError {
+                message: format!("the {part}: {}", error.message),
+                ..error
+            })
+        }
+        data => data.read(),
+    };
+    let key = key.map(|data| field("key", data, KEY_HEADER)).transpose()?;
+    let value = value.map(|data| field("value", data, VALUE_HEADER)).transpose()?;
+    Ok(Content { key, value, headers })
+}
+
+/// Marks those messages of `topic` whose transactions are aborted or open.
+pub(super) async fn mark_transactions(
+    cluster: &Cluster,
+    topic: &str,
+    messages: &mut [Message],
+) -> Result<(), ApiError> {
+    let position = |it: &Message| (TopicPartition::new(topic, it.partition), Offset(it.offset));
+    let withheld = cluster.withheld(messages.iter().map(position).collect::<Vec<_>>()).await?;
+    if !withheld.is_empty() {
+        for message in messages {
+            message.transaction = withheld.get(&position(message)).map(|it| it.name());
+        }
+    }
+    Ok(())
 }
 
 impl Data {
@@ -104,19 +154,13 @@ impl Data {
             base64: text.is_none().then(|| STANDARD.encode(shown)),
             text: text.map(str::to_owned),
             truncated_from_bytes: (!is_whole).then_some(length),
-            decoded: None,
+            ..Data::default()
         }
     }
 
-    /// Adds what the content means to the schema that it names, or that a header names.
-    fn decode(&mut self, reader: &mut Reader, header: Option<&Data>) {
-        let bytes = |data: &Data| (!data.is_cut()).then(|| data.shown_bytes()).flatten();
-        let header = header.and_then(bytes);
-        let decoded = bytes(self).and_then(|field| reader.decode(&field, header.as_deref()));
-        self.decoded = decoded.map(|schema::reader::Decoded { json, schema }| {
-            let subject = schema.subject.to_string();
-            Box::new(Decoded { json, schema_id: schema.id, subject, version: schema.version })
-        });
+    /// The readable form of what a schema has made of it, or the beginning of that.
+    pub fn readable(&self) -> Option<&str> {
+        self.decoded.as_ref().or(self.decoded_beginning.as_ref()).map(|it| it.readable())
     }
 
     fn shown_bytes(&self) -> Option<Vec<u8>> {
@@ -152,6 +196,9 @@ impl Data {
             (_, _, Some(_)) => {
                 Err(ApiError::invalid("only a part is there: it is not written again"))
             }
+            _ if self.encode.is_some() => {
+                Err(ApiError::invalid("'encode' stands alone, for a key or a value"))
+            }
             (Some(text), None, None) => Ok(text.into_bytes().into()),
             (None, Some(base64), None) => STANDARD
                 .decode(base64)
@@ -175,19 +222,56 @@ impl Message {
     /// True if a key, value or header is not shown in full.
     pub fn is_cut(&self) -> bool {
         let headers = self.headers.iter().filter_map(|(_, value)| value.as_ref());
-        self.key.iter().chain(&self.value).chain(headers).any(Data::is_cut)
+        self.is_stub || self.key.iter().chain(&self.value).chain(headers).any(Data::is_cut)
     }
 
-    /// Adds what key and value mean to their schemas.
-    pub fn decoded(mut self, reader: &mut Reader) -> Message {
-        let header = |name: &str| {
-            let mut headers = self.headers.iter().rev();
-            headers.find(|(it, _)| it == name).and_then(|(_, value)| value.as_ref())
-        };
-        let (of_key, of_value) = (header(framing::KEY_HEADER), header(framing::VALUE_HEADER));
-        for (field, header) in [(&mut self.key, of_key), (&mut self.value, of_value)] {
-            if let Some(field) = field {
-                field.decode(reader, header);
+    /// Keeps only its place and its time.
+    pub fn stub(self) -> Message {
+        Message { key: None, value: None, headers: Vec::new(), is_stub: true, ..self }
+    }
+
+    /// The value of the header that may name the schema of the key, and that for the value.
+    fn schema_headers(&self) -> [Option<Vec<u8>>; 2] {
+        [KEY_HEADER, VALUE_HEADER]
+            .map(|name| self.headers.iter().rfind(|(it, _)| it == name)?.1.as_ref()?.shown_bytes())
+    }
+
+    /// True if a truncated key or value names a schema. Only the whole record can be decoded.
+    pub fn needs_record(&self, reader: &mut Reader) -> bool {
+        [&self.key, &self.value].into_iter().zip(self.schema_headers()).any(|(data, header)| {
+            let beginning = data.as_ref().filter(|data| data.is_cut()).and_then(Data::shown_bytes);
+            beginning.is_some_and(|bytes| reader.knows(&bytes, header.as_deref()))
+        })
+    }
+
+    /// Adds what key and value mean to their schemas. Truncated ones need the `record`.
+    pub fn decoded(
+        mut self,
+        reader: &mut Reader,
+        topic: &str,
+        record: Option<&ConsumedRecord>,
+    ) -> Message {
+        let [of_key, of_value] = self.schema_headers();
+        for (part, data, header, whole) in [
+            ("key", &mut self.key, of_key, record.and_then(|it| it.key.as_deref())),
+            ("value", &mut self.value, of_value, record.and_then(|it| it.value.as_deref())),
+        ] {
+            let Some(data) = data else { continue };
+            let mut decode = |field: &[u8]| {
+                let header = header.as_deref();
+                reader
+                    .knows(field, header)
+                    .then(|| Decoded::of(reader, &format!("{topic}-{part}"), field, header))?
+            };
+            match (data.is_cut(), &data.text) {
+                (true, _) => {
+                    data.decoded_beginning =
+                        whole.and_then(decode).map(|it| Box::new(it.beginning()))
+                }
+                (false, Some(text)) => data.decoded = decode(text.as_bytes()).map(Box::new),
+                (false, None) => {
+                    data.decoded = data.shown_bytes().and_then(|it| decode(&it)).map(Box::new)
+                }
             }
         }
         self
@@ -209,7 +293,7 @@ impl Message {
     }
 
     /// Converts a record, and keeps at most `most` bytes of its key, its value and each header.
-    pub fn of(record: ConsumedRecord, most: usize) -> Message {
+    pub fn of(record: &ConsumedRecord, most: usize) -> Message {
         let data = |bytes: &Option<Bytes>| {
             bytes.as_ref().map(|bytes| Data::beginning(bytes, bytes.len(), most))
         };
@@ -226,8 +310,7 @@ impl Message {
             value: data(&record.value),
             headers: headers.map(|it| (it.name().into_owned(), data(&it.value))).collect(),
             size_bytes: record.size_bytes(),
-            excerpt: None,
-            delay: None,
+            ..Message::default()
         }
     }
 }
@@ -240,6 +323,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use ottla_schema::framing;
     use ottla_schema::registry::{Change, NewSchema, Registry};
 
     #[test]
@@ -274,26 +358,16 @@ mod tests {
         }
         let field = framing::join(1, &[84]);
         let data = |most| Some(Data::beginning(&field, field.len(), most));
-        let message = |value| Message {
-            partition: 0,
-            offset: 0,
-            timestamp_ms: 0,
-            timestamp_type: "create_time",
-            key: None,
-            value,
-            headers: Vec::new(),
-            size_bytes: 0,
-            excerpt: None,
-            delay: None,
-        };
+        let message = |value| Message { value, ..Message::default() };
         let mut reader = Reader::new(Arc::new(registry));
-        let read = message(data(MAX_SHOWN_BYTES)).decoded(&mut reader).value.unwrap();
+        let read =
+            message(data(MAX_SHOWN_BYTES)).decoded(&mut reader, "orders", None).value.unwrap();
         let serialized = serde_json::to_value(&read).unwrap();
         let decoded =
             json!({"json": "42", "schema_id": 1, "subject": "orders-value", "version": 1});
         assert_eq!(serialized["decoded"], decoded);
         assert_eq!(read.read().unwrap(), field, "what is sent again is what was written");
-        let cut = message(data(3)).decoded(&mut reader).value.unwrap();
+        let cut = message(data(3)).decoded(&mut reader, "orders", None).value.unwrap();
         assert_eq!(cut.decoded, None);
     }
 
@@ -301,16 +375,9 @@ mod tests {
     fn delay_is_a_time_or_a_problem_and_absent_without_its_headers() {
         let shown = |name: &str, value: &[u8]| {
             let message = Message {
-                partition: 0,
-                offset: 0,
                 timestamp_ms: 1_000,
-                timestamp_type: "create_time",
-                key: None,
-                value: None,
                 headers: vec![(name.to_owned(), Some(Data::beginning(value, value.len(), 99)))],
-                size_bytes: 0,
-                excerpt: None,
-                delay: None,
+                ..Message::default()
             };
             serde_json::to_value(message.with_delay(TimestampMs(0))).unwrap()["delay"].clone()
         };

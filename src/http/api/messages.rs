@@ -12,7 +12,10 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use utoipa::{IntoParams, ToSchema};
 
-use crate::api::message::{Data, MAX_SHOWN_ALONE_BYTES, MAX_SHOWN_BYTES, Message};
+use crate::api::content::record_at;
+use crate::api::message::{
+    Data, MAX_SHOWN_ALONE_BYTES, MAX_SHOWN_BYTES, Message, content_of, mark_transactions,
+};
 use crate::api::page_reader::{Amount, PARTITIONS_AT_ONCE, PageReader, Part};
 use crate::api::topic::topic_partitions;
 use crate::error::{ApiError, Refused};
@@ -23,7 +26,6 @@ use ottla_client::Cluster;
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::producer::{Producer, ProducerRecord};
 use ottla_protocol::ApiKey;
-use ottla_record::Header;
 use ottla_security::acl::Operation;
 use ottla_types::{ErrorCode, Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
 
@@ -262,10 +264,21 @@ pub(super) async fn read(
         }
     }
     let mut page = merge(parts, limit, is_backwards);
-    let mut schemas = node.schemas.reader();
-    let now = node.clock.wall();
-    page.messages =
-        page.messages.into_iter().map(|it| it.decoded(&mut schemas).with_delay(now)).collect();
+    mark_transactions(&cluster, &name, &mut page.messages).await?;
+    let (mut schemas, topic) = (node.schemas.reader(), TopicName::new(&name));
+    for message in std::mem::take(&mut page.messages) {
+        // Without it the message is shown as bytes.
+        let record = match message.needs_record(&mut schemas) {
+            true => record_at(&node, &rights, &topic, (message.partition, message.offset))
+                .await
+                .ok()
+                .flatten(),
+            false => None,
+        };
+        page.messages.push(
+            message.decoded(&mut schemas, &name, record.as_ref()).with_delay(node.clock.wall()),
+        );
+    }
     Ok(Json(Page { unreadable, ..page }))
 }
 
@@ -344,16 +357,14 @@ async fn produce(
 ) -> Result<Json<Written>, ApiError> {
     node.partitions(rights, name, message.partition)?;
     node.within_quota(rights, ApiKey::Produce).await?;
-    let bytes = |data: Option<Data>| data.map(Data::read).transpose();
-    let headers = message.headers.into_iter();
-    let headers = headers.map(|(key, value)| Ok(Header { key: key.into(), value: bytes(value)? }));
+    let content = content_of(node, rights, (message.key, message.value), message.headers)?;
     let timestamp = node.clock.stamp_time();
     let record = ProducerRecord {
         partition: message.partition.map(PartitionId),
         timestamp: Some(timestamp),
-        key: bytes(message.key)?,
-        value: bytes(message.value)?,
-        headers: headers.collect::<Result<_, ApiError>>()?,
+        key: content.key,
+        value: content.value,
+        headers: content.headers,
         token: 0,
     };
     let (sender, delivery) = oneshot::channel();
@@ -416,13 +427,7 @@ mod tests {
             partition,
             offset,
             timestamp_ms,
-            timestamp_type: "create_time",
-            key: None,
-            value: None,
-            headers: Vec::new(),
-            size_bytes: 0,
-            excerpt: None,
-            delay: None,
+            ..Message::default()
         };
         Part {
             partition: PartitionId(partition),

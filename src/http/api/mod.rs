@@ -8,10 +8,11 @@
 //!   this node's copies; `storage`: what of a topic is local, and what is in remote storage
 //! - `configs`: shows and changes configurations; `schemas`: the schemas of a topic
 //! - `messages`: reads pages of records and writes one; `page_reader`: a page's part of one partition;
-//!   `message`: the format of a record;
+//!   `message`: the format of a record; `decoded`: that of a key or value with a schema;
 //!   `content`: a whole key or value. `tail`: new messages as they arrive. `search`: searches a
-//!   topic, with `search_params`; `excerpts`: the text around matches
-//! - `export`: messages as a file; `selection`: the messages for it, `csv`: the format of its cells
+//!   topic, with `search_params`, in `search_slices`; `ranking`: the order of matches; `excerpts`: the text around matches
+//! - `export`: messages as a file; `selection`: the messages for it, `csv`: the format of its cells;
+//!   `import`: writes such a file to a topic
 //! - `groups`, `group`: consumer groups and streams groups; `streams`: the tasks and the topology of
 //!   one; `offsets`: sets the offsets of a group; `producers`: those that write to a topic;
 //!   `transactions`: those that readers of a topic wait for, and those that were
@@ -38,12 +39,14 @@ mod copier;
 mod copies;
 pub(super) mod copy_list;
 mod csv;
+mod decoded;
 mod events;
 mod excerpts;
 mod export;
 mod features;
 mod group;
 mod groups;
+mod import;
 mod log_dirs;
 mod message;
 mod messages;
@@ -56,10 +59,12 @@ mod producers;
 mod purge;
 pub(super) mod queues;
 mod quorum;
+mod ranking;
 mod reassignments;
 mod schemas;
 mod search;
 mod search_params;
+mod search_slices;
 mod security;
 mod selection;
 mod storage;
@@ -96,6 +101,7 @@ pub(super) fn router() -> OpenApiRouter<Arc<Node>> {
         .routes(routes!(messages::read, messages::write))
         .routes(routes!(content::show))
         .routes(routes!(export::export))
+        .routes(routes!(import::import).layer(DefaultBodyLimit::max(import::MAX_FILE_BYTES)))
         .routes(routes!(tail::follow))
         .routes(routes!(search::search))
         .routes(routes!(groups::list))

@@ -102,7 +102,7 @@ impl PageReader<'_> {
         let (mut messages, mut amount) = (VecDeque::new(), Amount::default());
         let take = |record: ConsumedRecord| {
             let offset = record.offset;
-            let message = Message::of(record, self.shown);
+            let message = Message::of(&record, self.shown);
             amount.add(&message);
             if !amount.is_within(self.limit) {
                 return ControlFlow::Break(offset);
@@ -132,7 +132,7 @@ impl PageReader<'_> {
             let begin = span.start.max(Offset(reached.0.saturating_sub(offsets)));
             let (mut before, mut from) = (VecDeque::new(), begin);
             let take = |record: ConsumedRecord| {
-                let message = Message::of(record, self.shown);
+                let message = Message::of(&record, self.shown);
                 amount.add(&message);
                 before.push_back(message);
                 while !amount.is_within(self.limit)

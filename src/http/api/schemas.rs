@@ -15,7 +15,7 @@ use crate::rights::UserRights;
 use crate::visible::Visible;
 use ottla_protocol::own::SCHEMAS;
 use ottla_schema::layout::laid_out;
-use ottla_schema::registry::{Deleted, Page, Registry, SchemaVersion, Version};
+use ottla_schema::registry::{Deleted, Page, Reference, Registry, SchemaVersion, Version};
 use ottla_schema::{Parsed, Roles};
 
 /// The most versions of one subject that are shown: the latest ones.
@@ -46,6 +46,9 @@ struct SchemaView {
     schema_type: &'static str,
     /// The schema, pretty-printed.
     text: String,
+    /// The schemas that it refers to, as the registry's API has them.
+    #[schema(value_type = Vec<Object>)]
+    references: Vec<Reference>,
     /// Backward incompatibilities: why readers with this version cannot read records of the previous one.
     cannot_read_earlier: Vec<String>,
     /// Forward incompatibilities: why readers with the previous version cannot read records of this one.
@@ -118,6 +121,7 @@ fn shown((version, parsed): &Known, earlier: Option<&Known>) -> SchemaView {
         id: version.id,
         schema_type: version.content.schema_type.name(),
         text: laid_out(&version.content),
+        references: version.content.references.clone(),
         cannot_read_earlier,
         unreadable_for_earlier,
     }

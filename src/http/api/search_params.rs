@@ -4,7 +4,7 @@ use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::error::ApiError;
-use ottla_record::SearchIn;
+use ottla_record::{Search, SearchIn, SearchQuery};
 
 /// The text to search for, and the part of the topic to search.
 #[derive(Debug, Default, Deserialize, IntoParams)]
@@ -20,17 +20,33 @@ pub(super) struct SearchParams {
     pub place: Option<SearchPlace>,
     #[param(inline)]
     pub case: Option<Case>,
-    /// `oldest`: each partition from its beginning, the default; `newest`: from its end.
+    /// `oldest`: the oldest matches first, the default; `newest`: the newest first.
     #[param(inline)]
     pub order: Option<Order>,
-    /// The JSON path of the value's field to search, such as `customer.name`.
+    /// The JSON path of the value's field to search, such as `customer.name` or `items[*].sku`.
     pub json_path: Option<String>,
     /// Only this partition.
     pub partition: Option<i32>,
+    /// Only messages from this offset on; needs a partition.
+    pub offset: Option<i64>,
     /// Only messages at or after this timestamp.
     pub from_ms: Option<i64>,
     /// The maximum number of matches: 100 by default, at most 1000.
     pub limit: Option<usize>,
+}
+
+impl SearchParams {
+    /// Compiles the search as the brokers do, so that a mistake is refused before the stream begins.
+    pub fn compile(&self) -> Result<Search, ApiError> {
+        let json_path = self.json_path.clone().filter(|path| !path.is_empty());
+        if self.query.is_empty() && json_path.is_none() {
+            return Err(ApiError::invalid("say what is searched: a query, a json_path or both"));
+        }
+        let (text, ignores_case) = (self.query.clone(), self.case != Some(Case::Exact));
+        let place = search_in(self.place, json_path.as_deref())?;
+        let query = SearchQuery { text, ignores_case, place, json_path, from: None };
+        Search::new(&query).map_err(|error| ApiError::invalid(error.to_string()))
+    }
 }
 
 /// The part of a message to search.

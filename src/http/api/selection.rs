@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt};
 
-use crate::api::message::Message;
+use crate::api::message::{Message, mark_transactions};
 use crate::api::messages::{PageParams, Spans, spans};
 use crate::api::page_reader::{Amount, PARTITIONS_AT_ONCE, PageReader, Part};
 use crate::error::ApiError;
@@ -119,7 +119,14 @@ impl Selection {
                 return Ok(());
             }
             let reading = hungry.into_iter().map(|(partition, span)| async move {
-                reader.read(&partition, span).await.map(|part| (partition, part))
+                let mut part = reader.read(&partition, span).await?;
+                mark_transactions(
+                    reader.cluster,
+                    partition.topic.as_str(),
+                    part.messages.make_contiguous(),
+                )
+                .await?;
+                Ok::<_, ApiError>((partition, part))
             });
             let mut reading = futures::stream::iter(reading).buffered(PARTITIONS_AT_ONCE);
             let mut has_moved = false;

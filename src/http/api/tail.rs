@@ -8,15 +8,17 @@ use futures::StreamExt;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::api::message::{MAX_SHOWN_BYTES, Message};
+use crate::api::message::{MAX_SHOWN_BYTES, Message, mark_transactions};
 use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
 use crate::rights::{UserRights, on_topic};
 use crate::stream::{StreamEvent, respond};
+use ottla_client::Cluster;
 use ottla_client::consumer::{Consumer, Start};
 use ottla_client::log_offsets::LogPoint;
 use ottla_protocol::ApiKey;
+use ottla_schema::reader::Reader;
 use ottla_security::acl::Operation;
 
 /// The selection of messages.
@@ -71,20 +73,52 @@ pub(super) async fn follow(
     let cluster = node.client(&rights)?;
     let ends = cluster.log_offsets(&partitions, LogPoint::End, false).await?;
     let from_now = ends.into_iter().map(|(partition, end)| (partition, Start::At(end))).collect();
-    let consumer = Consumer::start(cluster, node.reading.clone(), from_now).await?;
+    let consumer = Consumer::start(Arc::clone(&cluster), node.reading.clone(), from_now).await?;
     // The consumer fetches no faster than the client reads, and ends with the stream.
-    let state = Some((consumer, node.schemas.reader(), Arc::clone(&node)));
-    let events = futures::stream::unfold(state, |state| async {
-        let (mut consumer, mut reader, node) = state?;
-        match consumer.next().await.map_err(ApiError::from) {
-            Ok(record) => {
-                reader.renew(node.schemas.view());
-                let message = Message::of(record, MAX_SHOWN_BYTES).decoded(&mut reader);
-                let message = message.with_delay(node.clock.wall());
-                Some((TailEvent::Message(message), Some((consumer, reader, node))))
-            }
-            Err(error) => Some((TailEvent::Failed(error.body()), None)),
-        }
+    let tail = Tail {
+        consumer,
+        cluster,
+        reader: node.schemas.reader(),
+        node: Arc::clone(&node),
+        topic: name,
+    };
+    let events = futures::stream::unfold(Some(tail), |tail| async {
+        let mut tail = tail?;
+        Some(match tail.next().await {
+            Ok(messages) => (messages.into_iter().map(TailEvent::Message).collect(), Some(tail)),
+            Err(error) => (vec![TailEvent::Failed(error.body())], None),
+        })
     });
+    let events = events.flat_map(futures::stream::iter);
     respond(&node, rights, events.boxed())
+}
+
+struct Tail {
+    consumer: Consumer,
+    cluster: Arc<Cluster>,
+    reader: Reader,
+    node: Arc<Node>,
+    topic: String,
+}
+
+impl Tail {
+    /// Waits for messages. It takes several, as one request tells of their transactions.
+    async fn next(&mut self) -> Result<Vec<Message>, ApiError> {
+        self.consumer.fill_until_ready().await?;
+        self.reader.renew(self.node.schemas.view());
+        let (mut messages, mut memory_bytes) = (Vec::new(), 0);
+        while memory_bytes < MAX_SHOWN_BYTES
+            && let Some(record) = self.consumer.take_one()
+        {
+            let message = Message::of(&record, MAX_SHOWN_BYTES).decoded(
+                &mut self.reader,
+                &self.topic,
+                Some(&record),
+            );
+            memory_bytes += message.memory_bytes();
+            messages.push(message.with_delay(self.node.clock.wall()));
+        }
+        mark_transactions(&self.cluster, &self.topic, &mut messages).await?;
+        Ok(messages)
+    }
 }

@@ -16,13 +16,13 @@ export function address(path, query = {}) {
   return `api/v1/${path.map(encodeURIComponent).join('/')}${tail}`;
 }
 
-async function ask(method, url, { body, signal, accept } = {}) {
+async function ask(method, url, { body, file, signal, accept } = {}) {
   const headers = { Accept: accept ?? 'application/json' };
   if (method !== 'GET') headers['X-Ottla-Console'] = '1';
   if (body !== undefined) headers['Content-Type'] = 'application/json';
   let response;
   try {
-    response = await fetch(url, { method, headers, signal, body: body && JSON.stringify(body) });
+    response = await fetch(url, { method, headers, signal, body: file ?? (body && JSON.stringify(body)) });
   } catch (error) {
     if (signal?.aborted) throw error;
     throw new ApiError('UNREACHABLE', 'This node does not answer. It may be down or restarting.');
@@ -31,7 +31,7 @@ async function ask(method, url, { body, signal, accept } = {}) {
   const refused = await response.json().catch(() => null);
   throw new ApiError(
     refused?.error?.code ?? `HTTP ${response.status}`,
-    refused?.error?.message ?? `The node answered ${response.status} ${response.statusText}.`,
+    refused?.error?.message ?? refused?.message ?? `The node answered ${response.status} ${response.statusText}.`,
     response.status,
   );
 }
@@ -46,9 +46,12 @@ export const post = (path, body, signal) => answer('POST', address(path), { body
 export const patch = (path, body) => answer('PATCH', address(path), { body });
 export const put = (path, body) => answer('PUT', address(path), { body });
 export const remove = (path, query) => answer('DELETE', address(path, query));
+export const upload = (path, query, file, signal) => answer('POST', address(path, query), { file, signal });
+/** Posts to the schema registry, whose paths are Confluent's. */
+export const registry = (path, query, body, signal) => answer('POST', address(path, query).replace('api/v1/', ''), { body, signal });
 /** The bytes of an answer that is no JSON. */
-export const content = async (path) =>
-  new Uint8Array(await (await ask('GET', address(path), { accept: '*/*' })).arrayBuffer());
+export const content = async (path, query) =>
+  new Uint8Array(await (await ask('GET', address(path, query), { accept: '*/*' })).arrayBuffer());
 
 /**
  * Reads server-sent events until they end or `signal` is aborted: `on(name, data)` for each. Unlike

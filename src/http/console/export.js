@@ -4,13 +4,14 @@ import { address } from './api.js';
 import { ask, field, select } from './dialog.js';
 import { h } from './dom.js';
 import { plural } from './format.js';
+import { start } from './reading.js';
 
 const FORMATS = [['jsonl', 'JSON lines, for programs'], ['csv', 'CSV, for spreadsheets']];
 const SEPARATORS = [['comma', 'Commas'], ['semicolon', 'Semicolons'], ['tab', 'Tabs']];
 
 /** Asks what to save of a topic, of which `shown` messages are shown as `wanted` (see seeking). */
 export function saveAs(topic, wanted, shown) {
-  const { search, from, point, partition } = wanted;
+  const { search, from, partition } = wanted;
   const isFromHere = from === 'offset' || from === 'time';
   const which = [['all', search ? 'Everything that the search finds' : isFromHere ? 'Everything from here on' : 'All messages']];
   if (shown) which.unshift(['shown', `The ${plural(shown, 'message')} of this list`]);
@@ -26,13 +27,9 @@ export function saveAs(topic, wanted, shown) {
     title: 'Export messages', action: 'Download',
     fields: [field('Messages', scope), field('Format', format), cells],
     submit: () => {
-      const since = search?.since && Date.now() - Number(search.since);
-      const time = !search && from === 'time' && new Date(point || Date.now()).getTime();
       const query = {
         format: format.value, separator: format.value === 'csv' ? separator.value : null, partition,
-        from: search || !isFromHere ? (from === 'start' ? 'start' : 'end') : null,
-        offset: !search && from === 'offset' ? point || 0 : null,
-        timestamp_ms: since || time || null,
+        from: isFromHere && !search ? null : from === 'start' || isFromHere ? 'start' : 'end', ...start(wanted),
         query: search?.query, in: search?.in, json_path: search?.json_path,
         limit: scope.value === 'shown' ? shown : null,
       };

@@ -4,11 +4,11 @@ import { remove } from './api.js';
 import { chart } from './chart.js';
 import { ask } from './dialog.js';
 import { draw, h } from './dom.js';
-import { brief, clock, count, date, plural, ranges } from './format.js';
+import { brief, clock, count, date, lasting, plural, ranges } from './format.js';
 import { fresh } from './fresh.js';
-import { standing } from './groups.js';
+import { standing, timeLag } from './groups.js';
 import { canChange } from './live.js';
-import { command, empty } from './notices.js';
+import { command, empty, option } from './notices.js';
 import { reset } from './reset.js';
 import { go, link } from './router.js';
 import { streamsParts, threadName } from './streams.js';
@@ -37,7 +37,8 @@ export function show(main, { path: [, name] }, signal) {
       figure('Partition', '6.5rem', (row) => row.partition),
       figure('Committed', '8rem', (row) => row.committed, { class: 'roomy' }),
       figure('End', '8rem', (row) => row.end, { class: 'wide' }),
-      figure('Lag', '7rem', (row) => row.lag),
+      figure('Lag', '9rem', (row) => row.lag ?? row.max_lag, { cell: (row) => (row.max_lag ? `up to ${count(row.max_lag)}` : count(row.lag ?? row.max_lag)) }),
+      timeLag,
       { name: 'Read by', class: 'wide', width: '30%', live: true, cell: (row) => reader(members.get(row.member_id)) },
     ],
   });
@@ -78,9 +79,12 @@ export function show(main, { path: [, name] }, signal) {
       const total = group.offsets.reduce((sum, row) => sum + (row.lag ?? 0), 0);
       // Partitions without a leader tell nothing.
       const isKnown = group.offsets.every((row) => row.end != null);
+      const unsure = group.offsets.reduce((sum, row) => sum + (row.max_lag ?? 0), 0);
+      const oldest = group.offsets.reduce((most, row) => Math.max(most, row.lag_ms ?? 0), 0);
       draw(facts, standing(group.state), ` ${plural(group.members.length, 'member')}`,
         group.streams?.instances.length ? ` in ${plural(group.streams.instances.length, 'instance')}, ` : ', ',
-        `${isKnown ? '' : 'at least '}${count(total)} behind`,
+        unsure && isKnown ? `up to ${count(total + unsure)} behind (not every partition has a commit)` : `${isKnown ? '' : 'at least '}${count(total)} behind`,
+        oldest >= 1000 && `, the oldest unread is ${lasting(oldest / 1000)} old`,
         group.assignor && `, assigned by ${group.assignor}`, ` (${group.protocol} protocol)`,
         group.coordinator != null && `, coordinator: broker ${group.coordinator}`);
       draw(actions, canChange() && [
@@ -88,7 +92,7 @@ export function show(main, { path: [, name] }, signal) {
         h('button.danger', { type: 'button', onclick: () => drop(name, group) }, 'Delete'),
       ]);
       const last = group.lag_over_time.at(-1)?.at_ms ?? 0;
-      if (isKnown) seen.push({ at_ms: Date.now(), lag: total });
+      if (isKnown && !unsure) seen.push({ at_ms: Date.now(), lag: total });
       seen = seen.filter((sample) => sample.at_ms > last);
       lag.set([...group.lag_over_time, ...seen]);
       offsets.set(group.offsets);
@@ -104,7 +108,7 @@ export function show(main, { path: [, name] }, signal) {
 function unknown(name) {
   return empty(`There is no group “${name}”`,
     h('p', null, 'It may have been deleted, or its committed offsets have expired. It appears here once a consumer uses it:'),
-    command(`ottla console-consumer --topic orders --group ${name}`),
+    command(`ottla console-consumer --topic orders ${option('--group', name)}`),
     h('p', null, h('a', { href: link(['groups']) }, 'All groups')));
 }
 
@@ -125,11 +129,6 @@ export function assignment({ partitions }) {
   return h('span', { title: each.join('\n') }, each.join('; ') || 'none');
 }
 
-/** A name as one word of a shell, whatever a client has put into it. */
-function quoted(name) {
-  return /^[\w.-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
-}
-
 function drop(name, { streams }) {
   ask({
     title: 'Delete this group?', action: 'Delete', danger: true, typed: name,
@@ -137,7 +136,7 @@ function drop(name, { streams }) {
       'Its committed offsets are deleted. Consumers that join again start where their auto.offset.reset says.'),
     streams?.internal_topics.length > 0 && [
       h('p', null, 'Its internal topics are kept, with the application’s state. This deletes them with the group:'),
-      command(`ottla streams-groups --delete --delete-all-internal-topics --group ${quoted(name)}`),
+      command(`ottla streams-groups --delete --delete-all-internal-topics ${option('--group', name)}`),
     ]],
     submit: async () => {
       await remove(['groups', name]);

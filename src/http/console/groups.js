@@ -2,7 +2,7 @@
 
 import { search } from './dialog.js';
 import { draw, h } from './dom.js';
-import { plural } from './format.js';
+import { count, lasting, plural } from './format.js';
 import { fresh } from './fresh.js';
 import { badge, command, empty } from './notices.js';
 import { go, keep, link } from './router.js';
@@ -14,6 +14,18 @@ const STATES = { stable: 'good', empty: '', dead: 'bad' };
 /** A group's state as a coloured word; what is neither stable nor empty is on its way to be. */
 export function standing(state) {
   return badge(state.replace(/\B[A-Z]/g, ' $&').toLowerCase(), STATES[state.toLowerCase()] ?? 'warn');
+}
+
+/** The column with the age of the oldest message that is not read. */
+export const timeLag = figure('Time lag', '7rem', (row) => row.lag_ms, {
+  class: 'wide', cell: ({ lag_ms: ms }) => (ms == null ? '–' : ms < 1000 ? '0 s' : lasting(ms / 1000)),
+});
+
+/** A partition without a commit may be far behind. */
+function lag(group) {
+  if (!group.uncommitted_partitions) return count(group.lag);
+  const title = `${plural(group.uncommitted_partitions, 'partition')} without a committed offset`;
+  return h('span', { title }, group.lag ? `over ${count(group.lag)}` : 'unknown');
 }
 
 const path = (group) => [group.protocol === 'share' ? 'queues' : 'groups', group.group_id];
@@ -31,7 +43,8 @@ export function show(main, { query }, signal) {
       { name: 'State', width: '8.5rem', live: true, by: (group) => group.state, cell: (group) => standing(group.state) },
       { name: 'Protocol', class: 'wide', width: '8rem', by: (group) => group.protocol, cell: (group) => group.protocol },
       figure('Members', '7rem', (group) => group.members, { class: 'roomy', live: true }),
-      figure('Lag', '8rem', (group) => group.lag),
+      figure('Lag', '8rem', (group) => group.lag, { cell: lag }),
+      timeLag,
     ],
   });
   const filter = () => {

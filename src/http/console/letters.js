@@ -6,7 +6,7 @@ import { draw, h } from './dom.js';
 import { count, plural, time } from './format.js';
 import { finder } from './found.js';
 import { canChange } from './live.js';
-import { badge, command, empty, problem } from './notices.js';
+import { badge, command, empty, option, problem } from './notices.js';
 import { contents, isCut, isTooLong, preview } from './record.js';
 import { follow, sendMany, sendOne } from './redrive.js';
 import { keep, link } from './router.js';
@@ -180,15 +180,12 @@ function nothing({ isSearch, withSent }) {
     !withSent && ' Those that were redriven are left out.'));
 }
 
-/** A group's name may have any character, and the command is pasted into a shell. */
-const quoted = (word) => (/^[\w.-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
-
 function missing(queue, dead) {
-  const create = (name) => command(`ottla topics --create --topic ${quoted(name)} --config errors.deadletterqueue.group.enable=true`);
+  const create = (name) => command(`ottla topics --create ${option('--topic', name)} --config errors.deadletterqueue.group.enable=true`);
   if (dead) return empty(`The topic “${dead.topic}” does not exist`, h('p', null, 'The dead letters of this queue are meant for it. Create it:'), create(dead.topic));
   const name = `dlq.${queue.replace(/[^\w.-]+/g, '-').slice(0, 200)}`;
   return empty('This queue keeps no dead letters',
     h('p', null, 'Records that are rejected, or delivered too often, are passed over. To keep a dead letter of each, create a topic:'), create(name),
     h('p', null, 'Then name it in the group’s configuration:'),
-    command(`ottla configs --alter --group ${quoted(queue)} --add-config errors.deadletterqueue.topic.name=${name}`));
+    command(`ottla configs --alter ${option('--group', queue)} --add-config errors.deadletterqueue.topic.name=${name}`));
 }

@@ -6,17 +6,19 @@ import { draw, h, soon } from './dom.js';
 import { saveAs } from './export.js';
 import { bytes, count, plural, time } from './format.js';
 import { finder, marked } from './found.js';
+import { importInto } from './import.js';
 import { canChange } from './live.js';
-import { command, empty, problem } from './notices.js';
+import { command, empty, option, problem } from './notices.js';
 import { produce } from './produce.js';
 import { reading } from './reading.js';
-import { isCut, preview, record } from './record.js';
+import { isCut, outcome, preview, record } from './record.js';
 import { keep, link } from './router.js';
 import { controls } from './seeking.js';
 import { table } from './table.js';
 
 // Of a busy topic only the newest can be looked at anyway.
 const MOST_LIVE = 1000;
+const SETTLE_MS = 3000;
 
 const inTime = (one, other) =>
   one.timestamp_ms - other.timestamp_ms || one.partition - other.partition || one.offset - other.offset;
@@ -44,7 +46,7 @@ export function messages(topic, query, signal) {
       { name: 'Part.', width: '3.4rem', class: 'number', cell: (row) => row.partition },
       { name: 'Time', width: '12.5rem', class: 'wide mono', cell: (row) => time(row.timestamp_ms) },
       { name: 'Key', width: '20%', class: 'mono', cell: (row) => cell(row, 'key') },
-      { name: 'Value', class: 'mono', cell: (row) => cell(row, 'value') },
+      { name: 'Value', class: 'mono', cell: (row) => [outcome(row), cell(row, 'value')] },
       { name: 'Size', width: '5.5rem', class: 'number wide', cell: (row) => bytes(row.size_bytes) },
     ],
   });
@@ -103,7 +105,7 @@ export function messages(topic, query, signal) {
     }
     return empty(source.isLive ? 'Waiting for messages' : 'There are no messages here',
       h('p', null, 'Write some from a terminal, one per line:'),
-      command(`ottla console-producer --topic ${topic}`));
+      command(`ottla console-producer ${option('--topic', topic)}`));
   };
 
   const release = () => {
@@ -133,7 +135,7 @@ export function messages(topic, query, signal) {
       add: (found) => {
         rows = rows.concat(found);
         // Each broker finds its own.
-        if (source.isSearch) rows.sort(wanted.from === 'start' ? inTime : (one, other) => inTime(other, one));
+        if (source.isSearch) rows.sort(wanted.from === 'end' ? (one, other) => inTime(other, one) : inTime);
         show();
       },
       live: (message) => {
@@ -147,6 +149,21 @@ export function messages(topic, query, signal) {
   };
   const arrived = () => source.isSearch || source.isLive || begin(partitions.wanted());
   const partitions = controls(query, begin);
+
+  // Live messages come before their transactions end.
+  const settle = async () => {
+    const open = rows.concat(held).filter((row) => row.transaction === 'uncommitted');
+    for (const [partition, some] of Map.groupBy(open, (row) => row.partition)) {
+      const offset = Math.min(...some.map((row) => row.offset));
+      const page = await get(['topics', topic, 'messages'], { partition, offset, limit: 500 }, signal);
+      const now = new Map(page.messages.map((message) => [id(message), message.transaction]));
+      const settled = (row) => (row.transaction && now.has(id(row)) ? { ...row, transaction: now.get(id(row)) } : row);
+      [rows, held] = [rows.map(settled), held.map(settled)];
+      show();
+    }
+  };
+  const settleSoon = () => signal.aborted || setTimeout(() => settle().then(settleSoon, settleSoon), SETTLE_MS);
+  settleSoon();
 
   // The end of the list asks for the next page when it comes into sight.
   const ahead = { rootMargin: '600px' };
@@ -168,6 +185,7 @@ export function messages(topic, query, signal) {
         h('button', {
           type: 'button', onclick: () => saveAs(topic, partitions.wanted(), rows.length),
         }, 'Export…'),
+        canChange() && h('button', { type: 'button', onclick: () => importInto(topic, arrived) }, 'Import…'),
         canChange() && h('button.primary', {
           type: 'button', 'data-new': true, onclick: () => produce(topic, partitions.count, null, arrived),
         }, 'Write a message'))), fresh, h('div.split', null, h('div', null, list.element, more), detail)),

@@ -29,10 +29,19 @@ export function noTopics() {
     h('p', null, 'A topic holds messages. In a terminal:'), command('ottla topics --create --topic orders --partitions 3'));
 }
 
+/** An option with its value for a shell, whatever a client has put into the value. */
+export function option(name, value) {
+  const hex = (byte) => `\\x${byte.toString(16).padStart(2, '0')}`;
+  const escaped = () => value.replace(/[^\w .:-]/gu, (letter) => Array.from(new TextEncoder().encode(letter), hex).join(''));
+  const word = /^[\w.:-]+$/.test(value) ? value : /[\p{Cc}\p{Cf}]/u.test(value) ? `$'${escaped()}'` : `'${value.replaceAll("'", "'\\''")}'`;
+  // A word with a dash would pass for another option.
+  return `${name}${value.startsWith('-') ? '=' : ' '}${word}`;
+}
+
 /** A command for the terminal, which asks this cluster wherever it is typed. */
 export function command(start) {
   const broker = now.cluster?.brokers[0];
-  const text = broker ? `${start} --bootstrap-server ${broker.host}:${broker.port}` : start;
+  const text = broker ? `${start} ${option('--bootstrap-server', `${broker.host}:${broker.port}`)}` : start;
   return h('div.command', null, h('code', { tabindex: 0 }, text), copy(text));
 }
 

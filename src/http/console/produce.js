@@ -1,14 +1,20 @@
 // Writing a message, new or after the pattern of one that is there.
 
-import { post } from './api.js';
+import { get, post } from './api.js';
 import { ask, field, select } from './dialog.js';
 import { draw, h } from './dom.js';
 import { count } from './format.js';
-import { base64, isText } from './record.js';
+import { base64, isText, readable } from './record.js';
 
 const FORMS = [['text', 'text'], ['base64', 'base64'], ['null', 'null']];
 
-export function produce(topic, partitions, pattern, written) {
+export async function produce(topic, partitions, pattern, written) {
+  // Not everybody may read the schemas.
+  const { subjects } = pattern ? { subjects: [] } : await get(['topics', topic, 'schemas']).catch(() => ({ subjects: [] }));
+  const latest = (part) => {
+    const version = subjects.find(({ name }) => name === `${topic}-${part}`)?.versions[0];
+    return version && { schema_id: version.id, subject: `${topic}-${part}`, version: version.version };
+  };
   const numbers = Array.from({ length: partitions }, (_, number) => [number, `Partition ${number}`]);
   const partition = select([['', 'By the key'], ...numbers], pattern?.partition);
   // What lies among dead letters belongs elsewhere.
@@ -16,8 +22,8 @@ export function produce(topic, partitions, pattern, written) {
     value: topic, required: true, spellcheck: 'false', autocomplete: 'off',
     oninput: () => { partition.disabled = target.value !== topic; },
   });
-  const key = datum('Key', pattern ? pattern.key : null, 1);
-  const value = datum('Value', pattern ? pattern.value : { text: '' }, 9);
+  const key = datum('Key', pattern ? pattern.key : null, 1, latest('key'));
+  const value = datum('Value', pattern ? pattern.value : { text: '' }, 9, latest('value'));
   const headers = headerRows(pattern?.headers ?? []);
   const done = h('p.done', { role: 'status' });
   value.input.autofocus = true;
@@ -63,27 +69,34 @@ export function headerRows(given) {
 
 /**
  * A key, a value or a header's value: text, bytes in base64, or none. What nobody has changed is sent as it
- * came: fields make other line ends of some.
+ * came: fields make other line ends of some. With a `schema`, or if `given` has one, it is typed as JSON.
  */
-export function datum(label, given, rows) {
+export function datum(label, given, rows, schema = given?.decoded) {
   // A number has characters that a field does not take.
   const data = given && !isText(given) ? { base64: base64(given) } : given;
   const input = rows > 1 || data?.text?.includes('\n')
     ? h('textarea', { rows, spellcheck: 'false' })
     : h('input', { spellcheck: 'false', autocomplete: 'off' });
-  const form = select(FORMS, data === null ? 'null' : data.base64 === undefined ? 'text' : 'base64', {
-    'aria-label': `${label ?? 'Value'} as`, onchange: () => turn(),
+  const usual = schema ? 'json' : 'text';
+  const forms = schema ? [['json', `JSON for ${schema.subject}, version ${schema.version}`], ...FORMS] : FORMS;
+  const form = select(forms, data === null ? 'null' : data.base64 === undefined || schema ? usual : 'base64', {
+    'aria-label': `${label ?? 'Value'} as`,
+    onchange: () => {
+      const both = given?.decoded ? { json: readable(given), base64: base64(given) } : {};
+      if (Object.values(both).includes(input.value)) input.value = both[form.value] ?? input.value;
+      turn();
+    },
   });
   let isChanged = false;
   const turn = () => {
     isChanged = true;
     input.placeholder = form.value === 'null' ? 'null' : '';
   };
-  input.value = data?.text ?? data?.base64 ?? '';
+  input.value = (given && readable(given)) ?? data?.text ?? data?.base64 ?? '';
   input.setAttribute('aria-label', label ?? 'Value of the header');
   // Typing means that there is to be something.
   input.oninput = () => {
-    if (form.value === 'null') form.value = 'text';
+    if (form.value === 'null') form.value = usual;
     turn();
   };
   turn();
@@ -92,7 +105,8 @@ export function datum(label, given, rows) {
     input,
     element: h('div.datum', null, label && h('span', null, label), form, input),
     read() {
-      if (!isChanged) return given;
+      if (!isChanged && (given?.decoded || form.value !== 'json')) return given && { ...given, decoded: undefined };
+      if (form.value === 'json') return { encode: { json: input.value, schema_id: schema.schema_id, message: schema.message } };
       return form.value === 'null' ? null : { [form.value]: input.value };
     },
   };

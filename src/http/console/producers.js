@@ -3,7 +3,7 @@
 import { h } from './dom.js';
 import { ago } from './format.js';
 import { fresh } from './fresh.js';
-import { command, empty } from './notices.js';
+import { command, empty, option } from './notices.js';
 import { figure, table } from './table.js';
 
 export function producers(topic, signal) {
@@ -46,5 +46,5 @@ export function producers(topic, signal) {
 function nobody(topic) {
   return empty('No producer is remembered here',
     h('p', null, 'Only idempotent and transactional producers are. Most clients are idempotent unless told otherwise:'),
-    command(`ottla console-producer --topic ${topic}`));
+    command(`ottla console-producer ${option('--topic', topic)}`));
 }

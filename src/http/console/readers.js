@@ -3,7 +3,7 @@
 import { draw, h } from './dom.js';
 import { fresh } from './fresh.js';
 import { standing } from './groups.js';
-import { badge, command, empty } from './notices.js';
+import { badge, command, empty, option } from './notices.js';
 import { link } from './router.js';
 import { me } from './session.js';
 import { figure, table } from './table.js';
@@ -41,5 +41,5 @@ export function readers(topic, signal) {
 function nobody(topic) {
   return empty(me.user ? 'No group that you may see reads this topic' : 'No group reads this topic',
     h('p', null, 'It appears here once one of its members commits an offset. Start one:'),
-    command(`ottla console-consumer --topic ${topic} --group bar --from-beginning`));
+    command(`ottla console-consumer ${option('--topic', topic)} --group bar --from-beginning`));
 }

@@ -12,6 +12,12 @@ const ENDS = {
   budget: ': the search stopped at its limit of 64 GB. Narrow it by partition or time',
 };
 
+/** Where a list or a search begins, as the API's `offset` and `timestamp_ms`. */
+export function start({ from, point, search }) {
+  const since = search?.since ? Date.now() - Number(search.since) : null;
+  return { offset: from === 'offset' ? point || 0 : null, timestamp_ms: from === 'time' ? new Date(point || Date.now()).getTime() : since };
+}
+
 /** Why what is shown is not all. */
 function missing(partitions) {
   if (!partitions?.length) return null;
@@ -47,10 +53,8 @@ export function reading(topic, wanted, { signal, add, live, changed, failed }) {
 }
 
 async function pages({ signal, topic, wanted, state, add, changed, failed }) {
-  const query = { partition: wanted.partition, limit: PAGE };
-  if (wanted.from === 'offset') query.offset = wanted.point || 0;
-  else if (wanted.from === 'time') query.timestamp_ms = new Date(wanted.point || Date.now()).getTime();
-  else query.from = wanted.from;
+  const query = { partition: wanted.partition, limit: PAGE, ...start(wanted) };
+  if (wanted.from === 'start' || wanted.from === 'end') query.from = wanted.from;
   const order = wanted.from === 'end' ? 'newest first' : 'oldest first';
   state.told = (shown) => (state.isDone
     ? [`${plural(shown, 'message')}, ${order}${state.more ? '' : ': that is all'}`, missing(state.unreadable)]
@@ -90,6 +94,7 @@ async function follow({ signal, topic, wanted, state, live, changed }) {
 
 async function search({ signal, topic, wanted, state, add, changed }) {
   const { since, ...query } = wanted.search;
+  const { offset, timestamp_ms: from } = start(wanted);
   let progress = null;
   let end = null;
   state.told = (found) => [
@@ -104,8 +109,8 @@ async function search({ signal, topic, wanted, state, add, changed }) {
     !state.isDone && [' ', h('button', { type: 'button', onclick: state.stop }, 'Cancel')],
   ];
   await stream(['topics', topic, 'search'], {
-    ...query, order: wanted.from === 'start' ? 'oldest' : 'newest', partition: wanted.partition,
-    from_ms: since && Date.now() - Number(since), limit: MOST_FOUND,
+    ...query, order: wanted.from === 'end' ? 'newest' : 'oldest', partition: wanted.partition,
+    offset, from_ms: from, limit: MOST_FOUND,
   }, {
     signal,
     on: (name, data) => {

@@ -5,10 +5,10 @@ import { draw, h } from './dom.js';
 import { bytes, count, date, clock, due } from './format.js';
 import { excerpt, marked } from './found.js';
 import { digits, flow, hex, isJson, json, plain } from './long.js';
-import { copy } from './notices.js';
+import { badge, copy } from './notices.js';
 
-// Text has no such characters: what has them is a number or the like.
-const CONTROLS = /[\0-\x08\x0b\x0c\x0e-\x1f]/;
+// Text has no such characters: what has them is a number or the like. Log lines may have colour codes.
+const CONTROLS = /[\0-\x08\x0b\x0c\x0e-\x1a\x1c-\x1f]|\x1b(?!\[|$)/;
 export const isText = ({ text }) => text !== undefined && !CONTROLS.test(text);
 /** So many letters of a line are more than any window shows. */
 const LINE = 300;
@@ -17,11 +17,30 @@ const NEAR = 1500;
 /** The node tells so much of a message that is asked for alone. */
 const MOST_ALONE_BYTES = 1 << 20;
 
+const visible = (text) => text.replaceAll('\x1b', '␛');
+
+/** JSON with its letters as people read them: many writers escape all that are not ASCII. */
+const unescaped = (text) => text.replace(/\\u([\da-f]{4})|\\(.)/gi, (escape, code, sign) => {
+  const letter = code ? String.fromCharCode(parseInt(code, 16)) : sign;
+  return (code ? /["\\\p{Cc}\p{Bidi_C}]/u.test(letter) : sign !== '/') ? escape : letter;
+});
+
+/** What a schema makes of a key or a value, or the beginning of that. */
+export const readable = ({ decoded, decoded_beginning: beginning }) => decoded?.readable ?? (decoded ?? beginning)?.json;
+
+const WITHHELD = {
+  aborted: ['bad', 'Its transaction was aborted. Consumers with read_committed never get this message.'],
+  uncommitted: ['warn', 'Its transaction was open when this was read. Consumers with read_committed get it only after a commit.'],
+};
+/** The mark of a message whose transaction is not committed. */
+export const outcome = ({ transaction }) => transaction && [badge(transaction, WITHHELD[transaction][0]), ' '];
+
 /** A line of it for a list; what was searched is in it, if it is found there. */
 export function preview(data, find, where) {
   if (!data) return h('span.hint', null, 'null');
-  if (data.decoded) return excerpt(data.decoded.json, LINE, find, where);
-  if (isText(data)) return data.text === '' ? h('span.hint', null, 'empty') : excerpt(data.text, LINE, find, where);
+  if (readable(data)) return excerpt(unescaped(readable(data)), LINE, find, where);
+  if (data.text === '') return h('span.hint', null, 'empty');
+  if (isText(data)) return excerpt(/^\s*["[{]/.test(data.text) ? unescaped(data.text) : visible(data.text), LINE, find, where);
   const raw = octets(data);
   const value = number(raw);
   const size = data.truncated_from_bytes ?? raw.length;
@@ -87,6 +106,7 @@ export function contents(topic, message, find) {
     find, found: found?.of === name && found, path: ['topics', topic, 'messages', String(partition), String(offset), name],
   });
   return [
+    message.transaction && h('div.notice.warn', null, h('span', null, WITHHELD[message.transaction][1])),
     of('key'), of('value'),
     message.headers.length > 0 && h('section.part', null, h('h3', null, 'Headers'),
       found?.of === 'header' && around(found, find),
@@ -97,7 +117,7 @@ export function contents(topic, message, find) {
 
 /** What was found where the text is not shown yet. */
 function around({ of, at_bytes: at, text }, find) {
-  return h('p.found', null, h('small', null, `Found at byte ${count(at)}`), ' …', marked(text, find, of), '…');
+  return h('p.found', null, h('small', null, `Found at byte ${count(at)}`), ' …', marked(unescaped(text), find, of), '…');
 }
 
 const NAMES = { key: 'Key', value: 'Value' };
@@ -119,13 +139,14 @@ function part(where, data, { path, find, found }) {
   };
   const text = async () => (size ? new TextDecoder().decode(await all()) : data.text);
   const ways = {};
-  const { decoded } = data;
+  const decoded = data.decoded ?? data.decoded_beginning;
+  const wholeReadable = async () => new TextDecoder().decode(await content(path, { readable: true }));
+  const shown = (change, beginning, rest) => ({ content: change(beginning), rest: size && (async () => change(await rest())) });
   if (decoded) {
-    ways.Decoded = () => flow(place, { content: decoded.json }, json(find, where));
+    ways.Decoded = () => flow(place, shown(unescaped, readable(data), wholeReadable), json(find, where));
   } else if (isText(data)) {
-    const whole = { content: data.text, rest: size && text };
-    if (isJson(data.text, !size)) ways.JSON = () => flow(place, whole, json(find, where));
-    ways.Text = () => flow(place, whole, plain(find, where));
+    if (isJson(data.text, !size)) ways.JSON = () => flow(place, shown(unescaped, data.text, text), json(find, where));
+    ways.Text = () => flow(place, shown(visible, data.text, text), plain(find, where));
   } else if (!size && number(octets(data)) !== null) {
     ways.Number = () => place.replaceChildren(number(octets(data)));
   }
@@ -139,7 +160,7 @@ function part(where, data, { path, find, found }) {
   };
   // It draws as much as there is room for, so it has to be in the page.
   queueMicrotask(() => show(names[0]));
-  const copied = decoded?.json ?? (ways.Text ? (size ? text : data.text) : ways.Number && number(octets(data)));
+  const copied = decoded ? (size ? wholeReadable : readable(data)) : ways.Text ? (size ? text : data.text) : ways.Number && number(octets(data));
   const far = ways.Text && find?.isIn(where) && data.text.search(find.pattern) > NEAR;
   return h('section.part', null,
     h('h3', null, name, ' ', choices, copied && copy(copied),

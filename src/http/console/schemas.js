@@ -2,7 +2,9 @@
 
 import { draw, h } from './dom.js';
 import { fresh } from './fresh.js';
-import { command, empty } from './notices.js';
+import { canChange } from './live.js';
+import { command, empty, option } from './notices.js';
+import { register } from './register.js';
 
 /** More lines than this are not compared: that would take the browser too long. */
 const MOST_LINES = 1500;
@@ -12,13 +14,17 @@ export function schemas(topic, signal) {
   const place = h('div');
   // What was opened stays open when the list is drawn again.
   const open = new Map();
-  fresh(['topics', topic, 'schemas'], {
+  const actions = h('div.actions');
+  const again = fresh(['topics', topic, 'schemas'], {
     signal, alert, every: 10_000,
-    show: ({ subjects }) => draw(place, subjects.length === 0 ? nothing(topic) : subjects.map((it) => subject(it, open))),
+    show: ({ subjects }) => {
+      draw(actions, canChange() && h('button.primary', { type: 'button', onclick: () => register(topic, subjects, again) }, 'Register a schema…'));
+      draw(place, subjects.length === 0 ? nothing(topic) : subjects.map((it) => subject(it, open)));
+    },
   });
   return {
-    element: h('section', null,
-      h('p.hint', null, 'Registered for this topic. Records name them, and readers find them by their ids.'), alert, place),
+    element: h('section', null, h('div.told', null,
+      h('p.hint', null, 'Registered for this topic. Records name them, and readers find them by their ids.'), actions), alert, place),
   };
 }
 
@@ -83,5 +89,5 @@ function changes(old, now) {
 function nothing(topic) {
   return empty('No schema is registered for this topic',
     h('p', null, 'Serializers register them, or you do:'),
-    command(`ottla schemas register --subject ${topic}-value order.avsc`));
+    command(`ottla schemas register ${option('--subject', `${topic}-value`)} order.avsc`));
 }

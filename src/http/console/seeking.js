@@ -27,11 +27,13 @@ export function controls(query, begin) {
     point.setAttribute('aria-label', from.value === 'time' ? 'Time' : 'Offset');
     // An offset is one of a partition.
     if (from.value === 'offset' && !partition.value) partition.value = '0';
+    restrict();
     if (!point.hidden && !point.value) point.focus();
     else changed();
   };
   let isSearch = Boolean(query.q || query.path);
   const changed = () => {
+    restrict();
     const { search: sought, ...rest } = wanted();
     // "Back" leads from a search to the messages.
     const isStep = Boolean(sought) && !isSearch;
@@ -44,13 +46,22 @@ export function controls(query, begin) {
   const from = select(FROM, query.from ?? 'end', { 'aria-label': 'Order', onchange: seek });
   const point = h('input.point', { step: 1, hidden: true, onchange: changed });
   const text = search('Search the whole topic', { value: query.q ?? '' });
-  const place = select(IN, query.in ?? 'any', { 'aria-label': 'Where to search' });
+  const place = select(IN, query.in ?? 'any', { 'aria-label': 'Where to search', onchange: () => isSearch && changed() });
   const path = h('input.path', {
     placeholder: 'JSON path, e.g. a.b', 'aria-label': 'JSON path', value: query.path ?? '', spellcheck: 'false',
     oninput: () => { place.disabled = Boolean(path.value); },
   });
   place.disabled = Boolean(path.value);
-  const since = select(SINCE, query.since ?? '', { 'aria-label': 'How old' });
+  const since = select(SINCE, query.since ?? '', { 'aria-label': 'How old', onchange: () => isSearch && changed() });
+
+  /** Disables what would not be obeyed. */
+  const restrict = () => {
+    const searches = Boolean(text.value || path.value);
+    if (searches && from.value === 'live') from.value = 'end';
+    from.querySelector('[value=live]').disabled = searches;
+    since.disabled = from.value === 'time';
+    partition.options[0].disabled = from.value === 'offset';
+  };
 
   const wanted = () => ({
     partition: partition.value,
@@ -58,7 +69,7 @@ export function controls(query, begin) {
     point: point.hidden ? '' : point.value,
     search: text.value || path.value
       // A path leads into values.
-      ? { query: text.value, in: path.value ? 'value' : place.value, json_path: path.value, since: since.value }
+      ? { query: text.value, in: path.value ? 'value' : place.value, json_path: path.value, since: since.disabled ? '' : since.value }
       : null,
   });
 
@@ -71,6 +82,7 @@ export function controls(query, begin) {
     point.value = query.point;
     point.hidden = false;
   }
+  restrict();
   const form = h('form.search', {
     role: 'search',
     onsubmit: (event) => { event.preventDefault(); changed(); },
@@ -91,6 +103,7 @@ export function controls(query, begin) {
       draw(partition, h('option', { value: '' }, 'All partitions'),
         all.map(({ partition: number }) => h('option', { value: number }, `Partition ${number}`)));
       partition.value = isUnknown ? '' : chosen;
+      restrict();
       if (isUnknown) keep({ partition: '' });
       return isUnknown && chosen;
     },

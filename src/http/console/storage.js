@@ -3,7 +3,7 @@
 import { draw, h } from './dom.js';
 import { bytes, count, plural } from './format.js';
 import { fresh } from './fresh.js';
-import { command, empty } from './notices.js';
+import { command, empty, option } from './notices.js';
 import { figure, table } from './table.js';
 
 // A store that is away gives every partition the same problem.
@@ -81,5 +81,5 @@ function notices({ notices: all }) {
 function notTiered(topic) {
   return empty('All messages are on the brokers',
     h('p', null, 'A tiered topic keeps only its recent messages there, and the others in remote storage:'),
-    command(`ottla configs --alter --topic ${topic} --add-config remote.storage.enable=true,local.retention.ms=3600000`));
+    command(`ottla configs --alter ${option('--topic', topic)} --add-config remote.storage.enable=true,local.retention.ms=3600000`));
 }

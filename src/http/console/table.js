@@ -158,8 +158,8 @@ export function table({ label, columns, key, href, open, walked, chosen, mark, e
 const letters = new Intl.Collator('en', { numeric: true });
 
 /** A column of numbers: sortable, at the right, written by `format`. */
-export function figure(name, width, value, { format = count, live, ...more } = {}) {
-  return { name, width, live, by: value, cell: (row) => format(value(row)), class: `number ${more.class ?? ''}` };
+export function figure(name, width, value, { format = count, live, cell = (row) => format(value(row)), ...more } = {}) {
+  return { name, width, live, by: value, cell, class: `number ${more.class ?? ''}` };
 }
 
 function compare(a, b) {

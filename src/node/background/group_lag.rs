@@ -1,11 +1,12 @@
 //! Finds the log ends of partitions of which a group's coordinator, or a share coordinator, has no
 //! replica: without them it could not tell the group's lag there. It asks their leaders every few
-//! seconds.
+//! seconds. It also keeps [`LagTimes`] up to date.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::lag_times::{LagTimes, MAX_OFFSETS};
 use ottla_client::Cluster;
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::options::{ClusterOptions, Endpoints};
@@ -110,7 +111,23 @@ impl FarEnds {
     }
 
     /// Runs until the node stops.
-    pub async fn run(self) {
+    pub async fn run(self, times: Arc<LagTimes>) {
+        tokio::join!(self.follow_ends(), self.follow_times(&times));
+    }
+
+    async fn follow_times(&self, times: &LagTimes) {
+        loop {
+            // A lookup reads a batch, so it is rarer.
+            tokio::time::sleep(2 * INTERVAL).await;
+            let groups = Arc::clone(&self.groups);
+            let job = move || groups.overview().committed.into_iter().take(MAX_OFFSETS).collect();
+            if let Ok(committed) = offload(&*self.offload, job).await {
+                times.refresh(&self.cluster, committed, PATIENCE).await;
+            }
+        }
+    }
+
+    async fn follow_ends(&self) {
         loop {
             tokio::time::sleep(INTERVAL).await;
             let (groups, shares) = (Arc::clone(&self.groups), Arc::clone(&self.shares));

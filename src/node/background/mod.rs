@@ -8,7 +8,8 @@
 //!   replicas
 //! - `log_ends`: reports for partitions that have lost all replicas in sync; `lost_brokers`: makes
 //!   consumers notice that a broker is gone
-//! - `group_lag`: the lag of groups where another broker leads; `assignors`: those of large streams groups
+//! - `group_lag`: the lag of groups where another broker leads; `lag_times`: their lag in seconds;
+//!   `assignors`: those of large streams groups
 //! - `balancer`: the cluster balances and heals itself, if this node is the active controller;
 //!   `internal_topics`: they get more replicas when brokers join
 //! - [`unreachable`](mod@unreachable): has a broker fenced to which no other can connect; `known_brokers`: reports
@@ -24,6 +25,7 @@ pub mod group_lag;
 pub mod housekeeping;
 pub mod internal_topics;
 pub mod known_brokers;
+pub mod lag_times;
 pub mod log_ends;
 pub mod lost_brokers;
 pub mod mending;

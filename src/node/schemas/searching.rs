@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 
 use super::Schemas;
 use ottla_record::{Decode, Header, Record, Search};
+use ottla_schema::Notation;
 use ottla_schema::framing::{KEY_HEADER, VALUE_HEADER};
 use ottla_schema::reader::Reader;
 use ottla_schema::registry::Registry;
@@ -23,17 +24,22 @@ pub fn search_decoded_by(search: Search, registry: Arc<Registry>) -> Search {
     // Without schemas the search stays as fast as it is.
     match *registry == Registry::default() {
         true => search,
-        false => search.decoding(decode(registry)),
+        // A path may name the branches of unions, as Avro's own JSON does.
+        false => search
+            .decoding(decode(Arc::clone(&registry), Notation::Readable))
+            .decoding_for_paths(decode(registry, Notation::Standard)),
     }
 }
 
-fn decode(registry: Arc<Registry>) -> Decode {
+fn decode(registry: Arc<Registry>, notation: Notation) -> Decode {
     let reader = Mutex::new(Reader::new(registry));
     Arc::new(move |record| {
         let header = |name| Header::last_value(&record.headers, name).map(|value| &**value);
         let mut reader = reader.lock();
         let mut field = |field: &Option<Bytes>, header| {
-            reader.decode(field.as_ref()?, header).map(|decoded| Bytes::from(decoded.json))
+            reader
+                .decode_in(notation, field.as_ref()?, header)
+                .map(|decoded| Bytes::from(decoded.json))
         };
         let key = field(&record.key, header(KEY_HEADER));
         let value = field(&record.value, header(VALUE_HEADER));

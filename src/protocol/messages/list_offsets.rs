@@ -3,6 +3,7 @@
 use crate::ApiKey;
 use crate::codec::Str;
 use crate::message;
+use crate::own::offset_lookups::OffsetLookup;
 
 message! {
     /// Looks up offsets.
@@ -12,6 +13,10 @@ message! {
         isolation_level: i8 [2..];
         topics: Vec<ListOffsetsTopic> [0..];
         timeout_ms: i32 [10..; ignorable];
+        /// Ottla's own: offsets in the partitions above, for the timestamp of the first record from each on.
+        lookups: Vec<OffsetLookup> [6.., tag 10_000; ignorable];
+        /// Ottla's own: true for the outcomes of those records' transactions instead.
+        looks_up_outcomes: bool [6.., tag 10_001; ignorable];
     }
 
     /// One topic to look up.
@@ -33,6 +38,8 @@ message! {
     pub message ListOffsetsResponse (flexible 6) {
         throttle_time_ms: i32 [2..; ignorable];
         topics: Vec<ListOffsetsTopicResponse> [0..];
+        /// Ottla's own: the answers to the lookups.
+        lookups: Vec<OffsetLookup> [6.., tag 10_000; ignorable];
     }
 
     /// One topic's offsets.

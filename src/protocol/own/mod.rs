@@ -16,7 +16,7 @@
 //! - [`confirm_leadership`]: a broker asks another which partitions it still leads
 //! - [`append_audit_events`]: a node hands its audit events to the leader of their topic
 //! - [`fingerprint`]: no API, but a field that followers add to Fetch; [`removed_tombstones`]: one in its response;
-//!   [`compaction_basis`]: one in both
+//!   [`compaction_basis`]: one in both; [`offset_lookups`]: those in ListOffsets
 
 pub mod alter_mirrors;
 pub mod alter_schemas;
@@ -31,6 +31,7 @@ pub mod describe_share_partitions;
 pub mod describe_sleepers;
 pub mod describe_timeline;
 pub mod fingerprint;
+pub mod offset_lookups;
 pub mod remote_log_metadata;
 pub mod removed_tombstones;
 pub mod search_records;

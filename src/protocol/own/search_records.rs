@@ -47,6 +47,10 @@ message! {
         scanned_records: i64 [0..];
         /// The records found, ordered by offset.
         matches: Vec<SearchRecordsMatch> [0..];
+        /// Records before those that were searched are no newer, if timestamps follow offsets. -1: unknown.
+        first_timestamp: i64 [0.., tag 0] = -1;
+        /// Records from `next_offset` on are no older, likewise.
+        last_timestamp: i64 [0.., tag 1] = -1;
     }
 
     /// A record.

@@ -1,12 +1,14 @@
 //! A record's bytes as JSON, in Avro's own encoding: a union's value other than null stands in an
-//! object that names its branch, and bytes are a text of the letters U+0000 to U+00FF.
+//! object that names its branch, and bytes are a text of the letters U+0000 to U+00FF. The
+//! readable form differs in logical types, and leaves out the object around an optional value.
 
 use std::fmt::Write;
 
 use super::binary::Input;
+use super::logical::Logical;
 use super::path::{Path, Step};
 use super::types::{Kind, Primitive, TypeId, Types};
-use crate::Invalid;
+use crate::{Invalid, Notation};
 
 /// How deep the JSON may be nested. Readers of JSON go no deeper.
 const MAX_DEPTH: usize = 127;
@@ -22,13 +24,15 @@ pub fn decode(
     root: TypeId,
     bytes: &[u8],
     schema_bytes: usize,
+    notation: Notation,
 ) -> Result<String, Invalid> {
     let max_text_bytes = bytes.len() * MAX_GROWTH + schema_bytes + MIN_TEXT_BYTES;
     let (input, path) = (Input::new(bytes), Path::default());
-    let mut decoder = Decoder { types, input, path, depth: 0, text: String::new(), max_text_bytes };
+    let (text, is_readable) = (String::new(), notation != Notation::Standard);
+    let mut decoder = Decoder { types, input, path, depth: 0, text, max_text_bytes, is_readable };
     if let Kind::Primitive(Primitive::Bytes) = types.kind(root) {
         // Java's serializer leaves out the length where the whole record is one value of bytes.
-        decoder.quoted(bytes.iter().copied().map(char::from));
+        decoder.bytes(bytes, decoder.logical(root));
         return Ok(decoder.text);
     }
     decoder.any(root)?;
@@ -47,6 +51,7 @@ struct Decoder<'a> {
     depth: usize,
     text: String,
     max_text_bytes: usize,
+    is_readable: bool,
 }
 
 impl<'a> Decoder<'a> {
@@ -59,7 +64,7 @@ impl<'a> Decoder<'a> {
 
     fn any(&mut self, id: TypeId) -> Result<(), Invalid> {
         match self.types.kind(id) {
-            Kind::Primitive(primitive) => self.primitive(*primitive)?,
+            Kind::Primitive(primitive) => self.primitive(*primitive, self.logical(id))?,
             Kind::Array(item) => self.nested('[', ']', |decoder| decoder.items(*item))?,
             Kind::Map(value) => self.nested('{', '}', |decoder| decoder.entries(*value))?,
             Kind::Union(branches) => self.union(branches)?,
@@ -83,7 +88,7 @@ impl<'a> Decoder<'a> {
             }
             Kind::Fixed(fixed) => {
                 let bytes = self.read(|input| input.take(fixed.size_bytes))?;
-                self.quoted(bytes.iter().copied().map(char::from));
+                self.bytes(bytes, self.logical(id));
             }
         }
         self.check_length()
@@ -96,7 +101,25 @@ impl<'a> Decoder<'a> {
         Err(self.path.fault("the record claims far more values than its bytes can hold"))
     }
 
-    fn primitive(&mut self, primitive: Primitive) -> Result<(), Invalid> {
+    fn logical(&self, id: TypeId) -> Option<Logical> {
+        self.types.get(id).logical.filter(|_| self.is_readable)
+    }
+
+    fn bytes(&mut self, bytes: &[u8], logical: Option<Logical>) {
+        match logical.and_then(|logical| logical.show_bytes(bytes)) {
+            Some(json) => self.push(json),
+            None => self.quoted(bytes.iter().copied().map(char::from)),
+        }
+    }
+
+    fn number(&mut self, number: i64, logical: Option<Logical>) {
+        match logical.and_then(|logical| logical.show_number(number)) {
+            Some(json) => self.push(json),
+            None => self.push(number),
+        }
+    }
+
+    fn primitive(&mut self, primitive: Primitive, logical: Option<Logical>) -> Result<(), Invalid> {
         match primitive {
             Primitive::Null => self.text.push_str("null"),
             Primitive::Boolean => match self.read(Input::array)? {
@@ -108,11 +131,11 @@ impl<'a> Decoder<'a> {
             },
             Primitive::Int => {
                 let value = self.read(Input::int)?;
-                self.push(value);
+                self.number(value.into(), logical);
             }
             Primitive::Long => {
                 let value = self.read(Input::long)?;
-                self.push(value);
+                self.number(value, logical);
             }
             Primitive::Float => {
                 let value = f32::from_le_bytes(self.read(Input::array)?);
@@ -124,7 +147,7 @@ impl<'a> Decoder<'a> {
             }
             Primitive::Bytes => {
                 let bytes = self.read(Input::bytes)?;
-                self.quoted(bytes.iter().copied().map(char::from));
+                self.bytes(bytes, logical);
             }
             Primitive::String => {
                 let text = self.read(Input::text)?;
@@ -155,13 +178,32 @@ impl<'a> Decoder<'a> {
         let Some(branch) = branch else {
             return Err(self.path.fault(format!("the union has no branch number {place}")));
         };
+        let is_null =
+            |id: &&TypeId| matches!(self.types.kind(**id), Kind::Primitive(Primitive::Null));
+        let is_plain = self.is_readable
+            && branches.len() <= 2
+            && branches.len() - branches.iter().filter(is_null).count() == 1;
         match self.types.kind(*branch) {
             Kind::Primitive(Primitive::Null) => self.any(*branch),
+            kind if is_plain => self.optional(*branch, kind.label()),
             kind => self.nested('{', '}', |decoder| {
                 decoder.name(kind.label());
                 decoder.any(*branch)
             }),
         }
+    }
+
+    /// Names the branch only before an object whose first key could pass for a branch's name.
+    fn optional(&mut self, branch: TypeId, label: &str) -> Result<(), Invalid> {
+        let start = self.text.len();
+        self.any(branch)?;
+        let key = self.text[start..].strip_prefix("{\"").unwrap_or_default();
+        let is_key = |name| key.strip_prefix(name).is_some_and(|rest: &str| rest.starts_with('"'));
+        if is_key(label) || is_key("null") {
+            self.text.insert_str(start, &format!("{{\"{label}\":"));
+            self.text.push('}');
+        }
+        Ok(())
     }
 
     fn items(&mut self, item: TypeId) -> Result<(), Invalid> {

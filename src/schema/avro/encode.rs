@@ -3,11 +3,13 @@
 //! default.
 
 use super::binary::{put_bytes, put_count, put_long};
+use super::logical::Stored;
 use super::path::{Path, Step, excerpt, shorten};
 use super::shape;
 use super::types::{Kind, Primitive, Record, TypeId, Types};
-use crate::Invalid;
+use crate::decimal::Rounded;
 use crate::document::Document;
+use crate::{Invalid, Notation};
 
 /// The values that are written or compared before a record is refused. Defaults can contain
 /// defaults.
@@ -25,14 +27,21 @@ pub fn encode(
     root: TypeId,
     json: &str,
     schema_bytes: usize,
+    notation: Notation,
 ) -> Result<Vec<u8>, Invalid> {
     let document = Document::parse(json)?;
     let max_bytes = json.len() * MAX_GROWTH + schema_bytes + MIN_RECORD_BYTES;
-    let path = Path::default();
-    let mut encoder = Encoder { types, path, depth: 0, steps: 0, bytes: vec![], max_bytes };
+    let rounded =
+        if notation == Notation::Standard { Rounded::default() } else { Rounded::of(json) };
+    let (path, bytes) = (Path::default(), Vec::new());
+    let mut encoder =
+        Encoder { types, path, depth: 0, steps: 0, bytes, max_bytes, notation, rounded };
     if let Kind::Primitive(Primitive::Bytes) = types.kind(root) {
         // Java's serializer leaves out the length where the whole record is one value of bytes.
-        return encoder.letters(&document);
+        return match encoder.logical(root, &document)? {
+            Some(Stored::Bytes(bytes)) => Ok(bytes),
+            _ => encoder.letters(&document),
+        };
     }
     encoder.any(root, &document, Origin::Given)?;
     Ok(encoder.bytes)
@@ -53,6 +62,8 @@ struct Encoder<'a> {
     steps: usize,
     bytes: Vec<u8>,
     max_bytes: usize,
+    notation: Notation,
+    rounded: Rounded,
 }
 
 impl<'a> Encoder<'a> {
@@ -60,6 +71,16 @@ impl<'a> Encoder<'a> {
         self.count_steps(1)?;
         if self.depth == MAX_DEPTH {
             return Err(Invalid(format!("the record is nested more than {MAX_DEPTH} levels deep")));
+        }
+        if origin == Origin::Given
+            && let Some(stored) = self.logical(id, value)?
+        {
+            match (stored, self.types.kind(id)) {
+                (Stored::Number(number), _) => put_long(&mut self.bytes, number),
+                (Stored::Bytes(bytes), Kind::Fixed(_)) => self.bytes.extend(bytes),
+                (Stored::Bytes(bytes), _) => put_bytes(&mut self.bytes, &bytes),
+            }
+            return Ok(());
         }
         self.depth += 1;
         match (self.types.kind(id), value) {
@@ -99,6 +120,18 @@ impl<'a> Encoder<'a> {
         }
         self.depth -= 1;
         Ok(())
+    }
+
+    /// What a logical type makes of a value. None if that is left to its underlying type.
+    fn logical(&self, id: TypeId, value: &Document) -> Result<Option<Stored>, Invalid> {
+        let Some(logical) = self.types.get(id).logical else { return Ok(None) };
+        let stored = logical.store(self.types.kind(id), value, self.notation, &self.rounded);
+        stored.map_err(|fault| self.path.fault(format!("{}: {fault}", excerpt(&value.to_string()))))
+    }
+
+    /// True if a branch of a union can take the value, in the readable form too.
+    fn fits(&self, id: TypeId, value: &Document) -> bool {
+        shape::fits(self.types, id, value) || matches!(self.logical(id, value), Ok(Some(_)))
     }
 
     fn count_steps(&mut self, steps: usize) -> Result<(), Invalid> {
@@ -223,9 +256,7 @@ impl<'a> Encoder<'a> {
         self.count_steps(branches.len())?;
         let named = if origin == Origin::Given { self.named_branch(branches, value) } else { None };
         let (position, value) = match named {
-            Some((position, value)) if shape::fits(self.types, branches[position], value) => {
-                (position, value)
-            }
+            Some((position, value)) if self.fits(branches[position], value) => (position, value),
             _ => match (self.plain_branch(branches, value, origin), named) {
                 (Ok(position), _) => (position, value),
                 // The fault lies within the value of the branch that is named.
@@ -256,7 +287,11 @@ impl<'a> Encoder<'a> {
         value: &Document,
         origin: Origin,
     ) -> Result<usize, Invalid> {
-        let fits = |id: &TypeId| shape::fits(self.types, *id, value);
+        let fits_plainly = |id: &TypeId| shape::fits(self.types, *id, value);
+        // What has a meaning in Avro's JSON keeps it.
+        let is_plain = origin == Origin::Default
+            || (self.notation == Notation::Either && branches.iter().any(fits_plainly));
+        let fits = |id: &TypeId| if is_plain { fits_plainly(id) } else { self.fits(*id, value) };
         let mut fitting = branches.iter().enumerate().filter(|(_, id)| fits(id));
         let label = |id: TypeId| self.types.kind(id).label();
         match (fitting.next(), fitting.next()) {
@@ -270,6 +305,9 @@ impl<'a> Encoder<'a> {
                 shorten(&value.to_string())
             ))),
             (None, _) => {
+                if let [_, _] = branches {
+                    branches.iter().try_for_each(|id| self.logical(*id, value).map(drop))?;
+                }
                 let labels = branches.iter().take(10).map(|id| excerpt(label(*id)));
                 Err(self.path.fault(format!(
                     "{} is none of the union's types: {}",

@@ -6,7 +6,8 @@
 //! - [`write`](mod@write) turns types into text again; [`normalize`] removes what makes no
 //!   difference
 //! - [`compare`] finds out whether records of one schema can be read with another
-//! - [`decode`] and [`encode`] turn records into JSON and back, with [`binary`] and [`shape`]
+//! - [`decode`] and [`encode`] turn records into JSON and back, with [`binary`], [`shape`] and
+//!   [`logical`]
 //! - [`path`] says where a fault is
 //!
 //! Beyond Avro's specification, the rules are those of its library for Java, on which Confluent's
@@ -19,6 +20,7 @@ mod compare;
 mod decode;
 mod defaults;
 mod encode;
+mod logical;
 mod name;
 mod normalize;
 mod parse;
@@ -36,7 +38,7 @@ use std::sync::Arc;
 use self::compare::Side;
 use self::types::{Kind, TypeId, Types};
 use self::write::Form;
-use super::{Difference, Invalid, Referenced, Roles, Rules};
+use super::{Difference, Invalid, Notation, Referenced, Roles, Rules};
 
 /// An Avro schema, ready for use. Copies share everything.
 #[derive(Debug, Clone)]
@@ -109,7 +111,11 @@ impl Schema {
     /// # Errors
     /// The bytes are no record of this schema. The sentence names the field.
     pub fn decode(&self, bytes: &[u8]) -> Result<String, Invalid> {
-        decode::decode(&self.types, self.root, bytes, self.size_bytes)
+        self.decode_in(Notation::Standard, bytes)
+    }
+
+    pub(crate) fn decode_in(&self, notation: Notation, bytes: &[u8]) -> Result<String, Invalid> {
+        decode::decode(&self.types, self.root, bytes, self.size_bytes, notation)
     }
 
     /// JSON as a record's bytes.
@@ -117,7 +123,11 @@ impl Schema {
     /// # Errors
     /// The text is no record of this schema. The sentence names the field.
     pub fn encode(&self, json: &str) -> Result<Vec<u8>, Invalid> {
-        encode::encode(&self.types, self.root, json, self.size_bytes)
+        self.encode_in(Notation::Standard, json)
+    }
+
+    pub(crate) fn encode_in(&self, notation: Notation, json: &str) -> Result<Vec<u8>, Invalid> {
+        encode::encode(&self.types, self.root, json, self.size_bytes, notation)
     }
 
     /// The full name of a record, by which clients may name a subject. Other types have none.

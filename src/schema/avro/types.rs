@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use super::logical::Logical;
 use super::name::Name;
 use crate::document::Document;
 
@@ -21,6 +22,7 @@ pub type Properties = Vec<(String, Document)>;
 pub struct Type {
     pub kind: Kind,
     pub properties: Properties,
+    pub logical: Option<Logical>,
 }
 
 #[derive(Debug, Clone)]
@@ -96,6 +98,12 @@ pub struct Fixed {
     pub size_bytes: usize,
 }
 
+impl Type {
+    fn new(kind: Kind, properties: Properties) -> Type {
+        Type { logical: Logical::of(&kind, &properties), kind, properties }
+    }
+}
+
 impl Primitive {
     const ALL: [Self; 8] = [
         Self::Null,
@@ -166,7 +174,7 @@ impl Kind {
 impl Types {
     /// Begins with the primitive types, so that a schema needs each of them only once.
     pub fn new() -> Self {
-        let primitive = |primitive| Type { kind: Kind::Primitive(primitive), properties: vec![] };
+        let primitive = |primitive| Type::new(Kind::Primitive(primitive), vec![]);
         Self(Primitive::ALL.map(primitive).into())
     }
 
@@ -176,12 +184,12 @@ impl Types {
     }
 
     pub fn add(&mut self, kind: Kind, properties: Properties) -> TypeId {
-        self.0.push(Type { kind, properties });
+        self.0.push(Type::new(kind, properties));
         TypeId(self.0.len() - 1)
     }
 
     pub fn replace(&mut self, id: TypeId, kind: Kind, properties: Properties) {
-        self.0[id.0] = Type { kind, properties };
+        self.0[id.0] = Type::new(kind, properties);
     }
 
     pub fn get(&self, id: TypeId) -> &Type {

@@ -31,8 +31,7 @@ use base64::prelude::BASE64_STANDARD;
 use prost_reflect::FileDescriptor;
 use prost_reflect::prost_types::FileDescriptorProto;
 
-use super::document::Document;
-use super::{Difference, Invalid, Referenced, Roles};
+use super::{Difference, Invalid, Notation, Referenced, Roles};
 use files::Files;
 use record::indexes;
 
@@ -98,10 +97,23 @@ impl Schema {
     ///
     /// # Errors
     /// The bytes are no record of this schema. The sentence names the field.
-    pub fn decode(&self, mut bytes: &[u8]) -> Result<String, Invalid> {
+    pub fn decode(&self, bytes: &[u8]) -> Result<String, Invalid> {
+        self.decode_in(Notation::Standard, bytes)
+    }
+
+    pub(crate) fn decode_in(
+        &self,
+        notation: Notation,
+        mut bytes: &[u8],
+    ) -> Result<String, Invalid> {
         let message = indexes::read(&self.resolved, &mut bytes)?;
         let limit = RECORD_TEXT + bytes.len().saturating_mul(32);
-        record::decode::json(&message, bytes, limit)
+        record::decode::json(&message, bytes, limit, notation)
+    }
+
+    /// The full name of the message that a record's bytes say they are.
+    pub(crate) fn message_of(&self, mut bytes: &[u8]) -> Option<String> {
+        indexes::read(&self.resolved, &mut bytes).ok().map(|it| it.full_name().to_owned())
     }
 
     /// JSON text as the bytes of a record that is the schema's first message.
@@ -109,9 +121,7 @@ impl Schema {
     /// # Errors
     /// The JSON does not fit the message. The sentence names the field.
     pub fn encode(&self, json: &str) -> Result<Vec<u8>, Invalid> {
-        let first = indexes::record_file(&self.resolved).messages().next();
-        let first = first.ok_or_else(|| Invalid::new("the schema has no message"))?;
-        self.encode_as(first.full_name(), json)
+        self.encode_in(Notation::Standard, json, None)
     }
 
     /// JSON text as the bytes of a record that is the message with this full name.
@@ -119,13 +129,25 @@ impl Schema {
     /// # Errors
     /// The schema has no such message, or the JSON does not fit it.
     pub fn encode_as(&self, message: &str, json: &str) -> Result<Vec<u8>, Invalid> {
+        self.encode_in(Notation::Standard, json, Some(message))
+    }
+
+    pub(crate) fn encode_in(
+        &self,
+        notation: Notation,
+        json: &str,
+        message: Option<&str>,
+    ) -> Result<Vec<u8>, Invalid> {
         let file = indexes::record_file(&self.resolved);
+        let first = file.messages().next();
+        let message = message.or(first.as_ref().map(|first| first.full_name()));
+        let message = message.ok_or_else(|| Invalid::new("the schema has no message"))?;
         let found = self.resolved.parent_pool().get_message_by_name(message);
         let found = found.filter(|found| found.parent_file() == file && !found.is_map_entry());
         let found =
             found.ok_or_else(|| Invalid(format!("the schema has no message `{message}`")))?;
         let mut bytes = indexes::write(&self.resolved, &found);
-        bytes.extend(record::encode::bytes(&found, &Document::parse(json)?)?);
+        bytes.extend(record::encode::bytes(&found, json, notation)?);
         Ok(bytes)
     }
 

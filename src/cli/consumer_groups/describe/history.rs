@@ -4,6 +4,9 @@
 use std::io::Write;
 use std::process::ExitCode;
 
+use serde_json::{Value, json};
+
+use crate::output::{self, print_json};
 use crate::perf::format_time;
 use crate::table::Table;
 use ottla_client::options::ConsumerOptions;
@@ -19,9 +22,10 @@ pub(crate) async fn run(
     cluster: &Cluster,
     groups: &[String],
     is_verbose: bool,
+    as_json: bool,
 ) -> anyhow::Result<ExitCode> {
     let options = ConsumerOptions::from_properties(&Properties::default())?;
-    let mut code = ExitCode::SUCCESS;
+    let (mut code, mut values) = (ExitCode::SUCCESS, Vec::new());
     for group in groups {
         let wait = cluster.options().api_timeout;
         let reading = rebalances(cluster, group, &options);
@@ -34,11 +38,27 @@ pub(crate) async fn run(
         if remembered.is_empty() {
             eprintln!("Error: no rebalance of group '{}' is remembered.", printable(group));
             code = ExitCode::FAILURE;
+        } else if as_json {
+            values.extend(remembered.iter().map(to_json));
         } else {
-            std::io::stdout().write_all(text(&remembered, is_verbose).as_bytes())?;
+            output::stdout().write_all(text(&remembered, is_verbose).as_bytes())?;
         }
     }
+    if as_json {
+        print_json(&values.into())?;
+    }
     Ok(code)
+}
+
+fn to_json(Remembered { rebalance: it, moved_total }: &Remembered) -> Value {
+    let moved = it.moved.iter().map(|Moved { partition, from, to }| {
+        let [from, to] = [from, to].map(|member| member.as_ref().map(ToString::to_string));
+        json!({"topic": partition.topic, "partition": partition.partition, "from": from, "to": to})
+    });
+    json!({
+        "group": it.group.to_string(), "time_ms": it.at, "generation": it.generation, "took_ms": it.took_ms, "members": it.members,
+        "cause": it.sentence(), "moved_count": moved_total, "moved": Value::from_iter(moved),
+    })
 }
 
 fn text(remembered: &[Remembered], is_verbose: bool) -> String {

@@ -15,13 +15,16 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use crate::consumer_groups::args::{ConsumerGroupsArgs, View};
+use crate::group_json;
 use crate::kafka_name;
+use crate::output::{self, print_json};
 use ottla_client::groups::describe::GroupDescription;
 use ottla_client::groups::listing::AnyGroup;
 use ottla_client::groups::offsets::Offsets;
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::{ClientFailure, Cluster, waiting};
 use ottla_types::clock::SystemClock;
+use ottla_types::text::printable;
 use ottla_types::{Clock, ErrorCode, TopicPartition};
 
 /// Stands for a missing value.
@@ -35,7 +38,7 @@ pub(super) async fn run(
     view: View,
 ) -> anyhow::Result<ExitCode> {
     let groups = super::named_groups(cluster, args).await?;
-    let mut is_whole = true;
+    let (mut is_whole, mut values) = (true, Vec::new());
     for (group, described) in cluster.describe_groups(&groups).await? {
         let in_java = in_java(&group, &described);
         let described = match description_or_message(&group, described) {
@@ -44,22 +47,37 @@ pub(super) async fn run(
                 if kafka_name::is_used() {
                     super::complain(&format!("{} {in_java}", super::FAILED))?;
                 }
-                eprintln!("Error: {line}{}", hint_at_tool(cluster, &group, "consumer").await);
+                eprintln!(
+                    "Error: {}{}",
+                    printable(&line),
+                    hint_at_tool(cluster, &group, "consumer").await
+                );
                 is_whole = false;
                 continue;
             }
         };
+        if args.json {
+            let mut value = group_json::consumer_group(&described);
+            if view == View::Offsets {
+                value["offsets"] = group_json::offsets(cluster, &described).await?;
+            }
+            values.push(value);
+            continue;
+        }
         let text = match view {
-            View::Offsets => describe_offsets(cluster, &described, args.verbose).await?,
+            View::Offsets => describe_offsets(cluster, &described, args).await?,
             View::Members => members::table(&described, args.verbose),
             View::State => state::table(&described, args.verbose),
         };
         if let Some(line) = remark(&described) {
             eprintln!("\n{line}");
         }
-        let mut out = std::io::stdout();
+        let mut out = output::stdout();
         out.write_all(text.as_bytes())?;
         out.flush()?;
+    }
+    if args.json {
+        print_json(&values.into())?;
     }
     Ok(super::exit_code(is_whole))
 }
@@ -108,7 +126,7 @@ fn in_java(group: &str, described: &Result<GroupDescription, ClientFailure>) -> 
 
 /// Kafka's remark, on stderr, on a group that is not stable.
 fn remark(group: &GroupDescription) -> Option<String> {
-    let id = &group.group_id;
+    let id = printable(&group.group_id);
     match group.state.as_str() {
         "Empty" => Some(format!("Consumer group '{id}' has no active members.")),
         "PreparingRebalance" | "CompletingRebalance" | "Assigning" | "Reconciling" => {
@@ -121,7 +139,7 @@ fn remark(group: &GroupDescription) -> Option<String> {
 async fn describe_offsets(
     cluster: &Cluster,
     group: &GroupDescription,
-    is_verbose: bool,
+    args: &ConsumerGroupsArgs,
 ) -> anyhow::Result<String> {
     let committed: Offsets = cluster.committed_offsets(&group.group_id).await?;
     let assigned = group.members.iter().flat_map(|member| &member.assignment);
@@ -133,7 +151,20 @@ async fn describe_offsets(
     if !kafka_name::is_used() {
         warn_of_open_transactions(cluster, &partitions).await;
     }
-    Ok(offsets::table(group, &committed, &ends, is_verbose))
+    let lags_ms = if args.lag_seconds { Some(time_lags(cluster, &committed).await) } else { None };
+    Ok(offsets::table(group, &committed, &ends, lags_ms.as_ref(), args.verbose))
+}
+
+/// The age of the first unread record of each partition in milliseconds, where its leader tells it.
+pub(crate) async fn time_lags(
+    cluster: &Cluster,
+    committed: &Offsets,
+) -> BTreeMap<TopicPartition, i64> {
+    let positions: Vec<_> =
+        committed.iter().map(|(partition, it)| (partition.clone(), it.offset)).collect();
+    let (unread, now) =
+        (cluster.unread(positions, cluster.options().api_timeout).await, cluster.clock().wall());
+    unread.into_iter().map(|((partition, _), unread)| (partition, unread.lag_ms(now))).collect()
 }
 
 /// Says on stderr for which open transactions the group's members wait, if they read committed
@@ -151,7 +182,10 @@ pub(crate) async fn warn_of_open_transactions(
     };
     let now = SystemClock::new().wall();
     for transaction in &open {
-        eprintln!("With isolation.level=read_committed {}", waiting::explain(transaction, now));
+        eprintln!(
+            "With isolation.level=read_committed {}",
+            printable(&waiting::explain(transaction, now))
+        );
     }
 }
 

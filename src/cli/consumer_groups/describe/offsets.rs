@@ -14,20 +14,16 @@ pub(super) fn table(
     group: &GroupDescription,
     committed: &Offsets,
     ends: &BTreeMap<TopicPartition, Offset>,
+    lags_ms: Option<&BTreeMap<TopicPartition, i64>>,
     is_verbose: bool,
 ) -> String {
     let mut columns = vec![("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10)];
     if is_verbose {
         columns.push(("LEADER-EPOCH", 15));
     }
-    columns.extend([
-        ("CURRENT-OFFSET", 15),
-        ("LOG-END-OFFSET", 15),
-        ("LAG", 15),
-        ("CONSUMER-ID", 15),
-        ("HOST", 15),
-        ("CLIENT-ID", 0),
-    ]);
+    columns.extend([("CURRENT-OFFSET", 15), ("LOG-END-OFFSET", 15), ("LAG", 15)]);
+    columns.extend(lags_ms.map(|_| ("LAG-SECONDS", 15)));
+    columns.extend([("CONSUMER-ID", 15), ("HOST", 15), ("CLIENT-ID", 0)]);
     let mut table = Table::new(&columns);
     for (partition, member) in rows(group, committed) {
         let current = committed.get(partition);
@@ -43,6 +39,7 @@ pub(super) fn table(
             cells.push(or_missing(epoch.filter(|epoch| *epoch != LeaderEpoch::NONE)));
         }
         cells.extend([or_missing(offset), or_missing(end), or_missing(lag(offset, end))]);
+        cells.extend(lags_ms.map(|lags| or_missing(lags.get(partition).map(|ms| ms / 1_000))));
         cells.extend(match member {
             Some(member) => [&member.member_id, &member.host, &member.client_id].map(String::clone),
             None => [MISSING; 3].map(str::to_owned),
@@ -95,7 +92,7 @@ mod tests {
         let committed = committed(&[("t", 0, 5), ("t", 1, 7), ("gone", 0, 4)]);
         let ends = offsets(&[("t", 0, 5), ("t", 1, 10), ("t", 2, 3)]);
         assert_eq!(
-            table(&group, &committed, &ends, false),
+            table(&group, &committed, &ends, None, false),
             "\n\
              GROUP           TOPIC           PARTITION  CURRENT-OFFSET  LOG-END-OFFSET  LAG             CONSUMER-ID     HOST            CLIENT-ID\n\
              readers         t               1          7               10              3               m2              /127.0.0.1      client\n\
@@ -109,7 +106,7 @@ mod tests {
     fn verbose_shows_the_leader_epoch() {
         let group = group("Empty", Vec::new());
         let committed = committed(&[("t", 0, 5), ("t", 1, 4)]);
-        let text = table(&group, &committed, &BTreeMap::new(), true);
+        let text = table(&group, &committed, &BTreeMap::new(), None, true);
         let epochs: Vec<&str> =
             text.lines().skip(1).filter_map(|line| line.split_whitespace().nth(3)).collect();
         assert_eq!(epochs, ["LEADER-EPOCH", "0", "-"]);

@@ -18,6 +18,7 @@ use std::process::ExitCode;
 use anyhow::{Context, anyhow, bail};
 
 use crate::consumer_groups::args::ConsumerGroupsArgs;
+use crate::output;
 use crate::table::Table;
 use csv::Plan;
 use ottla_client::groups::describe::GroupDescription;
@@ -67,7 +68,7 @@ pub(super) async fn run(
         plan.insert(group, offsets);
     }
     let text = if args.export { csv::write(&plan, groups.len() == 1) } else { table(&plan) };
-    std::io::stdout().write_all(text.as_bytes())?;
+    output::data_stdout().write_all(text.as_bytes())?;
     Ok(super::exit_code(!is_refused))
 }
 

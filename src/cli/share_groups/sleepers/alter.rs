@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use anyhow::{anyhow, bail};
 
 use crate::consumer_groups::exit_code;
+use crate::output;
 use crate::share_groups::sleepers::args::{Wanted, partitions};
 use crate::share_groups::sleepers::describe::sentence;
 use crate::table::table;
@@ -35,7 +36,7 @@ pub(in crate::share_groups) async fn run(
         (Some(offset), [done]) => one_record(cluster, group, change, done, *offset).await?,
         _ => summary(group, change, &altered),
     };
-    std::io::stdout().write_all(text.as_bytes())?;
+    output::stdout().write_all(text.as_bytes())?;
     for done in &altered {
         if let Some(failure) = &done.failure {
             let line = format!("{} is not finished: {failure}", done.partition);

@@ -119,7 +119,7 @@ fn one_topic(topics: &[String]) -> anyhow::Result<Option<TopicArg>> {
 }
 
 /// The partitions of a group that `--topic` selects; all without it.
-pub(super) async fn partitions(
+pub(in crate::share_groups) async fn partitions(
     cluster: &Cluster,
     group: &str,
     topic: Option<&TopicArg>,

@@ -35,7 +35,7 @@ pub(in crate::share_groups) async fn text(
 }
 
 /// Says whether one record sleeps.
-pub(super) fn sentence(
+pub(in crate::share_groups) fn sentence(
     group: &str,
     partition: &TopicPartition,
     offset: Offset,

@@ -200,11 +200,11 @@ pub(in crate::api) async fn list(
     let limit = filter.limit.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT);
     let from = filter.page.as_deref().map(letter_id).transpose()?.unwrap_or_default();
     let (mut scan, _) = scan(&node, rights, &id, (Extent::From(from), &filter)).await?;
-    let (mut letters, mut size_bytes) = (Vec::new(), 0);
+    let (mut letters, mut size_bytes, mut schemas) = (Vec::new(), 0, node.schemas.reader());
     let (first, begun) = (scan.position(), node.clock.monotonic());
     while scan.position().is_some() && letters.len() < limit && size_bytes < MAX_PAGE_BYTES {
         if let Some(letter) = scan.step().await? {
-            let letter = view(letter, MAX_SHOWN_BYTES);
+            let letter = view(letter, MAX_SHOWN_BYTES, &mut schemas);
             size_bytes += letter.message.as_ref().map_or(0, Message::memory_bytes);
             letters.push(letter);
         }
@@ -213,9 +213,8 @@ pub(in crate::api) async fn list(
             break;
         }
     }
-    let mut schemas = node.schemas.reader();
     Ok(Json(LetterPage {
-        letters: letters.into_iter().map(|it| it.decoded(&mut schemas)).collect(),
+        letters,
         next: scan.position().map(|next| next.to_string()),
         left_offsets: scan.left_offsets(),
         unsearched: scan.unsearched(),
@@ -242,18 +241,11 @@ pub(in crate::api) async fn show(
 ) -> Result<Json<LetterView>, ApiError> {
     let (letter, filter) = (letter_id(&letter)?, LetterFilter::default());
     let (scan, _) = scan(&node, rights, &id, (Extent::One(letter), &filter)).await?;
-    let letter = view(scan.only(letter).await?, MAX_SHOWN_ALONE_BYTES);
-    Ok(Json(letter.decoded(&mut node.schemas.reader())))
-}
-
-impl LetterView {
-    fn decoded(self, reader: &mut Reader) -> LetterView {
-        LetterView { message: self.message.map(|message| message.decoded(reader)), ..self }
-    }
+    Ok(Json(view(scan.only(letter).await?, MAX_SHOWN_ALONE_BYTES, &mut node.schemas.reader())))
 }
 
 /// Keeps at most `most` bytes of the key, the value and each header.
-fn view(letter: Letter, most: usize) -> LetterView {
+fn view(letter: Letter, most: usize, schemas: &mut Reader) -> LetterView {
     let Letter { id, written_at, origin, content, is_copy, is_redriven } = letter;
     let (partition, offset) = match origin.as_ref().filter(|_| !is_copy) {
         Some(origin) => (origin.source.partition, origin.offset),
@@ -271,6 +263,7 @@ fn view(letter: Letter, most: usize) -> LetterView {
         value,
         headers,
     };
+    let topic = origin.as_ref().map(|origin| origin.source.topic.to_string()).unwrap_or_default();
     LetterView {
         letter: id.to_string(),
         died_at_ms: written_at.0,
@@ -285,6 +278,9 @@ fn view(letter: Letter, most: usize) -> LetterView {
         is_redriven,
         redrives: content.as_ref().map_or(0, Content::redrive_count),
         problem: content.as_ref().err().map(ToString::to_string),
-        message: content.ok().map(|content| Message::of(record(content), most)),
+        message: content
+            .ok()
+            .map(record)
+            .map(|it| Message::of(&it, most).decoded(schemas, &topic, Some(&it))),
     }
 }

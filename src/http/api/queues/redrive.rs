@@ -12,7 +12,7 @@ use futures::FutureExt;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::api::message::Data;
+use crate::api::message::{Data, content_of};
 use crate::api::queues::jobs::{Job, RedriveState, RedriveView};
 use crate::api::queues::letters::{LetterFilter, letter_id, scan};
 use crate::error::{ApiError, Refused};
@@ -20,11 +20,10 @@ use crate::extract::{Body, Named};
 use crate::node::Node;
 use crate::rights::{UserRights, on_topic};
 use crate::visible::Visible;
-use ottla_client::dead_letters::letter::Edit;
+use ottla_client::dead_letters::letter::{Content, Edit};
 use ottla_client::dead_letters::redrive::{DEFAULT_MAX_REDRIVES, DEFAULT_RATE, Redrive};
 use ottla_client::dead_letters::scan::{Extent, Scan};
 use ottla_client::memory::Reservation;
-use ottla_record::Header;
 use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::ErrorCode;
 
@@ -83,22 +82,18 @@ pub(in crate::api) struct RedriveOfQueue {
 }
 
 impl EditedRecord {
-    fn edit(self) -> Result<Edit, ApiError> {
-        let bytes = |data: Option<Data>| data.map(Data::read).transpose();
-        let headers = self.headers.into_iter();
-        let headers =
-            headers.map(|(key, value)| Ok(Header { key: key.into(), value: bytes(value)? }));
-        Ok(Edit {
-            key: Some(bytes(self.key)?),
-            value: Some(bytes(self.value)?),
-            headers: Some(headers.collect::<Result<_, ApiError>>()?),
-            ..Edit::default()
-        })
+    fn edit(self, node: &Node, rights: &UserRights) -> Result<Edit, ApiError> {
+        let Content { key, value, headers } =
+            content_of(node, rights, (self.key, self.value), self.headers)?;
+        Ok(Edit { key: Some(key), value: Some(value), headers: Some(headers), ..Edit::default() })
     }
 }
 
 impl NewRedrive {
-    fn read(self) -> Result<(Extent, LetterFilter, Redrive), ApiError> {
+    fn read(
+        self,
+        edit: impl FnOnce(EditedRecord) -> Result<Edit, ApiError>,
+    ) -> Result<(Extent, LetterFilter, Redrive), ApiError> {
         let (extent, filter) = match (self.letter, self.search, self.all) {
             (Some(letter), None, false) => {
                 (Extent::One(letter_id(&letter)?), LetterFilter::with_redriven(self.again))
@@ -119,7 +114,7 @@ impl NewRedrive {
             given.map_or(Some(default), NonZeroU32::new).ok_or_else(zero)
         };
         let redrive = Redrive {
-            edit: self.record.map(EditedRecord::edit).transpose()?.unwrap_or_default(),
+            edit: self.record.map(edit).transpose()?.unwrap_or_default(),
             rate: positive("rate", self.rate, DEFAULT_RATE)?,
             max_redrives: positive("max_redrives", self.max_redrives, DEFAULT_MAX_REDRIVES)?,
             executes: self.execute,
@@ -152,9 +147,10 @@ pub(in crate::api) async fn begin(
     Body(wanted): Body<NewRedrive>,
 ) -> Result<Json<RedriveView>, ApiError> {
     let trusts_source = wanted.trust_source;
-    let (extent, filter, redrive) = wanted.read()?;
+    let (extent, filter, redrive) = wanted.read(|record| record.edit(&node, &rights))?;
     let reservation = node.memory.scan(&rights).await?;
     let (mut scan, mut rights) = scan(&node, rights, &id, (extent, &filter)).await?;
+    scan.encode_edits(node.schemas.reader());
     if trusts_source {
         scan.trust_sources();
     }
@@ -273,7 +269,11 @@ mod tests {
             (json!({"search": {}}), false),
         ] {
             let wanted = serde_json::from_value::<NewRedrive>(body.clone());
-            assert_eq!(wanted.is_ok_and(|it| it.read().is_ok()), is_valid, "{body}");
+            assert_eq!(
+                wanted.is_ok_and(|it| it.read(|_| Ok(Edit::default())).is_ok()),
+                is_valid,
+                "{body}"
+            );
         }
     }
 }

@@ -1,10 +1,11 @@
 //! Tests of the whole language. [`text`] is about schemas, [`compatibility`] about two of them,
-//! [`records`] about records, and [`hostile`] about input that was made to do harm.
+//! [`records`] about records, [`logical`] about their readable form, and [`hostile`] about input that was made to do harm.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod compatibility;
 mod hostile;
+mod logical;
 mod records;
 mod text;
 

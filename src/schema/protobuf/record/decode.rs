@@ -5,9 +5,10 @@ use std::rc::Rc;
 
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 
+use super::readable::Common;
 use super::wire::{self, Raw};
 use super::{Fault, to_json};
-use crate::Invalid;
+use crate::{Invalid, Notation};
 
 /// The JSON of a message. It has a value also for fields that were left out because they have their
 /// default, unless the text would become longer than `limit`.
@@ -15,11 +16,13 @@ pub(in super::super) fn json(
     message: &MessageDescriptor,
     bytes: &[u8],
     limit: usize,
+    notation: Notation,
 ) -> Result<String, Invalid> {
-    let mut writer = Writer { limit, with_defaults: true, ..Writer::default() };
+    let is_readable = notation != Notation::Standard;
+    let mut writer = Writer { limit, is_readable, with_defaults: true, ..Writer::default() };
     let mut written = writer.message(message, bytes, 0);
     if writer.is_full {
-        writer = Writer { limit, ..Writer::default() };
+        writer = Writer { limit, is_readable, ..Writer::default() };
         written = writer.message(message, bytes, 0);
     }
     written?;
@@ -35,6 +38,7 @@ pub(super) struct Writer {
     limit: usize,
     is_full: bool,
     with_defaults: bool,
+    is_readable: bool,
     /// The fields that each type always shows.
     shown: BTreeMap<String, Rc<[FieldDescriptor]>>,
 }
@@ -62,6 +66,11 @@ impl Writer {
         super::check_depth(depth)?;
         if super::has_own_json(message) {
             return self.known(message, bytes, depth);
+        }
+        if self.is_readable
+            && let Some(text) = Common::of(message).and_then(|common| common.text(bytes))
+        {
+            return self.put_text(&text);
         }
         self.put("{")?;
         self.fields(message, bytes, depth, true)?;

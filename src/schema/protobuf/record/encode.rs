@@ -7,23 +7,34 @@ use prost_reflect::prost::encoding::{WireType, encode_key};
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 
 use super::from_json::with_length;
+use super::readable::Common;
 use super::wire::is_packable;
 use super::{Fault, from_json, scalar};
-use crate::Invalid;
+use crate::decimal::Rounded;
 use crate::document::Document;
+use crate::{Invalid, Notation};
 
 /// The bytes of a message, its fields in the order of their numbers, as other libraries write them.
 pub(in super::super) fn bytes(
     message: &MessageDescriptor,
-    json: &Document,
+    json: &str,
+    notation: Notation,
 ) -> Result<Vec<u8>, Invalid> {
-    Ok(Encoder::default().message(message, json, 0)?)
+    let mut encoder = Encoder {
+        rounded: Rounded::of(json),
+        needs_time_zones: notation == Notation::Readable,
+        ..Encoder::default()
+    };
+    Ok(encoder.message(message, &Document::parse(json)?, 0)?)
 }
 
 #[derive(Default)]
 pub(super) struct Encoder {
     /// The fields that each type cannot do without.
     required: BTreeMap<String, Rc<[FieldDescriptor]>>,
+    rounded: Rounded,
+    /// Otherwise a timestamp without one is in UTC.
+    pub needs_time_zones: bool,
 }
 
 impl Encoder {
@@ -37,9 +48,10 @@ impl Encoder {
         if super::has_own_json(message) {
             return self.known(message, json, depth);
         }
-        match json {
-            Document::Object(members) => self.fields(message, members.iter(), depth),
-            other => Err(scalar::unfit(other, "an object")),
+        match (json, Common::of(message)) {
+            (Document::Object(members), _) => self.fields(message, members.iter(), depth),
+            (other, Some(common)) => common.bytes(other, &self.rounded),
+            (other, None) => Err(scalar::unfit(other, "an object")),
         }
     }
 

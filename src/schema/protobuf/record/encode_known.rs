@@ -6,6 +6,7 @@ use prost_reflect::prost_types::{Any, Duration, FieldMask, Timestamp};
 
 use super::encode::Encoder;
 use super::{Fault, WRAPPERS, scalar};
+use crate::calendar;
 use crate::document::Document;
 
 impl Encoder {
@@ -21,6 +22,9 @@ impl Encoder {
                 let wanted = "a time like \"2000-12-31T23:59:59.5Z\"";
                 let time: Result<Timestamp, _> = text(wanted)?.parse();
                 let time = time.map_err(|_| Fault::new(format!("it has to be {wanted}")))?;
+                if self.needs_time_zones {
+                    calendar::zoned(text(wanted)?).map_err(Fault::new)?;
+                }
                 Ok(scalar::timestamp(time)?.encode_to_vec())
             }
             "Duration" => {

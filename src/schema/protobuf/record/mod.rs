@@ -2,7 +2,7 @@
 //!
 //! - [`indexes`]: what stands before the message
 //! - [`decode`], [`encode`]: messages from and to their bytes; [`decode_known`], [`encode_known`]:
-//!   Google's well-known types, which have a JSON of their own
+//!   Google's well-known types, which have a JSON of their own; [`readable`]: other common types
 //! - [`to_json`], [`from_json`]: single values; [`scalar`]: texts that stand for times and numbers
 //! - [`wire`]: the fields of a message as bytes
 
@@ -12,6 +12,7 @@ pub(super) mod encode;
 mod encode_known;
 mod from_json;
 pub(super) mod indexes;
+mod readable;
 pub(super) mod scalar;
 mod to_json;
 mod wire;

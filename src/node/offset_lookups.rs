@@ -1,0 +1,115 @@
+//! What a log has at given offsets: the time of the next record, for lag in seconds, and the outcome of a record's
+//! transaction. Blocks.
+
+use ottla_log::{Log, ReadError, ReadMode};
+use ottla_protocol::own::offset_lookups::{ABORTED, COMMITTED, LATER, NO_RECORD, OPEN, UNKNOWN};
+use ottla_record::{Batch, MAX_DECOMPRESSED_BYTES, Records, TimestampType, batches};
+use ottla_types::Offset;
+
+/// What one request may read. The client asks for the rest again.
+const BUDGET_BYTES: usize = 32 << 20;
+/// What a lookup costs at least.
+const LOOKUP_BYTES: usize = 4 << 10;
+/// A batch whose timestamps lie closer together is not unpacked.
+const PRECISION_MS: i64 = 1_000;
+
+/// The lookups of one request.
+#[derive(Debug, Default)]
+pub struct Lookups {
+    used_bytes: usize,
+    /// One download at a time: the offsets of abandoned groups must not flush the cache.
+    is_loading: bool,
+}
+
+impl Lookups {
+    /// For each offset, the timestamp of the first committed record from there on.
+    pub fn timestamps(&mut self, log: &Log, offsets: &[i64]) -> Vec<i64> {
+        let each =
+            offsets.iter().map(|at| self.answer(log, Offset(*at), |it, at| it.timestamp(log, at)));
+        each.collect()
+    }
+
+    /// For each offset, the outcome of its record's transaction.
+    pub fn outcomes(&mut self, log: &Log, offsets: &[i64]) -> Vec<i64> {
+        // First: a transaction that is not open now is among the aborted ones from now on, or never.
+        let open = log.open_transactions();
+        let first_open = open.iter().map(|(_, first)| *first).min();
+        let mut last: Option<Batch> = None;
+        let mut outcome = |lookups: &mut Lookups, at: Offset| {
+            let aborted = log.aborted_transactions(ReadMode::Blocking, at, at.plus(1))?;
+            if aborted.is_empty() && first_open.is_none_or(|first| at < first) {
+                return Ok(COMMITTED);
+            }
+            let has = |batch: &Batch| {
+                (batch.header.base_offset..batch.header.next_offset()).contains(&at)
+            };
+            if !last.as_ref().is_some_and(has) {
+                last = lookups.batch(log, at)?.filter(has);
+            }
+            let Some(Batch { header, .. }) = &last else { return Ok(UNKNOWN) };
+            Ok(match header.producer_id {
+                _ if !header.is_transactional() => COMMITTED,
+                id if aborted.iter().any(|it| it.producer_id == id) => ABORTED,
+                id if open.iter().any(|(other, first)| *other == id && *first <= at) => OPEN,
+                _ => COMMITTED,
+            })
+        };
+        offsets.iter().map(|at| self.answer(log, Offset(*at), &mut outcome)).collect()
+    }
+
+    fn answer(
+        &mut self,
+        log: &Log,
+        at: Offset,
+        find: impl FnOnce(&mut Lookups, Offset) -> Result<i64, ReadError>,
+    ) -> i64 {
+        let at = at.max(log.log_start_offset());
+        if at >= log.high_watermark() {
+            return NO_RECORD;
+        }
+        if self.used_bytes >= BUDGET_BYTES || (self.is_loading && at < log.local_log_start_offset())
+        {
+            return LATER;
+        }
+        self.used_bytes += LOOKUP_BYTES;
+        find(self, at).unwrap_or_else(|error| match error {
+            ReadError::Loading { .. } => {
+                self.is_loading = true;
+                LATER
+            }
+            _ => UNKNOWN,
+        })
+    }
+
+    fn timestamp(&mut self, log: &Log, mut at: Offset) -> Result<i64, ReadError> {
+        for _ in 0..BUDGET_BYTES / LOOKUP_BYTES {
+            let Some(batch) = self.batch(log, at)? else { return Ok(NO_RECORD) };
+            let header = &batch.header;
+            let is_narrow = header.timestamp_type() == TimestampType::LogAppendTime
+                || (0..PRECISION_MS)
+                    .contains(&header.max_timestamp.0.saturating_sub(header.base_timestamp.0));
+            let found = match header.is_control() || header.record_count == 0 {
+                true => None,
+                false if is_narrow => Some(header.max_timestamp),
+                false => {
+                    let Ok(content) = batch.content(MAX_DECOMPRESSED_BYTES) else { break };
+                    self.used_bytes += content.len();
+                    let Ok(records) = Records::new(header.clone(), content) else { break };
+                    records.map_while(Result::ok).find(|it| it.offset >= at).map(|it| it.timestamp)
+                }
+            };
+            match found {
+                Some(timestamp) => return Ok(timestamp.0.max(UNKNOWN)),
+                None => at = header.next_offset(),
+            }
+        }
+        Ok(UNKNOWN)
+    }
+
+    /// The batch that holds `at`, or the next one.
+    fn batch(&mut self, log: &Log, at: Offset) -> Result<Option<Batch>, ReadError> {
+        let slice = log.read(at, log.high_watermark(), 1, true)?;
+        self.used_bytes += slice.records.len().max(LOOKUP_BYTES);
+        Ok(batches(&slice.records).next().and_then(Result::ok))
+    }
+}
