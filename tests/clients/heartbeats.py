@@ -10,7 +10,7 @@ NO_STRUCT = b"\xff"
 
 
 def compact(text: str) -> bytes:
-    return bytes([len(text) + 1]) + text.encode()
+    return bytes([len(text.encode()) + 1]) + text.encode()
 
 
 def array(items: Sequence[bytes]) -> bytes:

@@ -62,11 +62,11 @@ public final class AvroRecords {
         }
     }
 
-    private static JsonNode ask(HttpRequest.Builder request) throws IOException {
+    static JsonNode ask(HttpRequest.Builder request) throws IOException {
         try {
             HttpResponse<String> answer = HTTP.send(request.build(), BodyHandlers.ofString());
             if (answer.statusCode() != 200)
-                throw new SerializationException("the schema registry answers " + answer.statusCode() + ": " + answer.body());
+                throw new SerializationException(answer.uri() + " answers " + answer.statusCode() + ": " + answer.body());
             return JSON.readTree(answer.body());
         } catch (InterruptedException interrupted) {
             throw new SerializationException(interrupted);
