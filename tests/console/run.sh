@@ -11,7 +11,7 @@ need_package chromium console || exit 99
 need_package tmux 'console: ottla watch' || true
 . tests/three_brokers.sh
 
-use_python tests/console/requirements.txt cryptography jsonschema ocsf_json_schema playwright schemathesis prometheus_client
+use_python tests/console/requirements.txt confluent_kafka cryptography jsonschema ocsf_json_schema playwright schemathesis prometheus_client
 # A provider for single sign-on.
 oidc=$target/console-oidc
 install_provider() {

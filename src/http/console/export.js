@@ -25,7 +25,7 @@ export function saveAs(topic, wanted, shown) {
     + 'a spreadsheet would take the text for a formula, a number or a date. Bytes that are no text are in base64.'));
   ask({
     title: 'Export messages', action: 'Download',
-    fields: [field('Messages', scope), field('Format', format), cells],
+    fields: [field('Messages', scope, search && 'Everything that a search finds is in order only within each partition.'), field('Format', format), cells],
     submit: () => {
       const query = {
         format: format.value, separator: format.value === 'csv' ? separator.value : null, partition,

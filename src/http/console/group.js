@@ -94,6 +94,8 @@ export function show(main, { path: [, name] }, signal) {
       const last = group.lag_over_time.at(-1)?.at_ms ?? 0;
       if (isKnown && !unsure) seen.push({ at_ms: Date.now(), lag: total });
       seen = seen.filter((sample) => sample.at_ms > last);
+      // Without commits no sample will come.
+      lag.element.hidden = unsure > 0 && group.lag_over_time.length + seen.length < 2;
       lag.set([...group.lag_over_time, ...seen]);
       offsets.set(group.offsets);
       people.set(group.members);

@@ -118,7 +118,7 @@ export function letters(queue, query, signal) {
   const send = async (letter, edits) => {
     // Among others only the beginning of a long one was told.
     const whole = edits && letter.message && isCut(letter.message) ? await get(['queues', queue, 'letters', letter.letter]) : letter;
-    sendOne(queue, whole, edits, watch);
+    await sendOne(queue, whole, edits, watch);
   };
 
   function choose(letter) {

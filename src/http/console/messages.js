@@ -5,13 +5,13 @@ import { get } from './api.js';
 import { draw, h, soon } from './dom.js';
 import { saveAs } from './export.js';
 import { bytes, count, plural, time } from './format.js';
-import { finder, marked } from './found.js';
+import { finder } from './found.js';
 import { importInto } from './import.js';
 import { canChange } from './live.js';
 import { command, empty, option, problem } from './notices.js';
 import { produce } from './produce.js';
 import { reading } from './reading.js';
-import { isCut, outcome, preview, record } from './record.js';
+import { isCut, outcome, preview, previewFound, record } from './record.js';
 import { keep, link } from './router.js';
 import { controls } from './seeking.js';
 import { table } from './table.js';
@@ -27,6 +27,9 @@ const id = (message) => `${message.partition}:${message.offset}`;
 export function messages(topic, query, signal) {
   let rows = [];
   let chosen = query.at ?? null;
+  let opened = null;
+  // What the list shows. The controls may hold a search that was typed, but not begun.
+  let listed = null;
   // What came while the reader was further down: the list does not move under their eyes.
   let held = [];
   let source = null;
@@ -40,7 +43,7 @@ export function messages(topic, query, signal) {
   const detail = h('aside.detail', { 'aria-label': 'Message', hidden: true });
   const list = table({
     label: 'Messages', signal, key: id, open: choose, walked: choose, chosen: (row) => id(row) === chosen,
-    empty: () => source?.isDone && nothing(),
+    empty: () => source?.isDone && !source.hasFailed && nothing(),
     columns: [
       { name: 'Offset', width: '6.7rem', class: 'number', cell: (row) => count(row.offset) },
       { name: 'Part.', width: '3.4rem', class: 'number', cell: (row) => row.partition },
@@ -52,9 +55,10 @@ export function messages(topic, query, signal) {
   });
 
   const cell = ({ excerpt, ...message }, part) =>
-    (excerpt?.of === part ? ['…', marked(excerpt.text, find, part)] : preview(message[part], find, part));
+    (excerpt?.of === part ? previewFound(excerpt, find) : preview(message[part], find, part));
 
   function choose(message) {
+    opened = message;
     chosen = message && id(message);
     keep({ at: chosen });
     detail.hidden = !message;
@@ -119,13 +123,14 @@ export function messages(topic, query, signal) {
     draw(fresh, held.length > 0 && h('button.primary', {
       type: 'button', onclick: () => { scrollTo(0, 0); release(); },
     }, `${plural(held.length, 'new message')} ↑`));
-    draw(told, source.told(rows.length));
+    draw(told, (rows.length > 0 || !source.hasFailed) && source.told(rows.length));
     draw(more, source.more && h('button', { type: 'button', onclick: source.more }, 'Show more'));
     list.set(rows);
   });
 
   const begin = (wanted) => {
     source?.stop();
+    listed = wanted;
     rows = [];
     held = [];
     draw(alert, beyond(wanted));
@@ -147,18 +152,19 @@ export function messages(topic, query, signal) {
     });
     show();
   };
-  const arrived = () => source.isSearch || source.isLive || begin(partitions.wanted());
+  const arrived = () => source.isSearch || source.isLive || begin(listed);
   const partitions = controls(query, begin);
 
   // Live messages come before their transactions end.
   const settle = async () => {
-    const open = rows.concat(held).filter((row) => row.transaction === 'uncommitted');
+    const open = rows.concat(held, opened ?? []).filter((row) => row.transaction === 'uncommitted');
     for (const [partition, some] of Map.groupBy(open, (row) => row.partition)) {
       const offset = Math.min(...some.map((row) => row.offset));
       const page = await get(['topics', topic, 'messages'], { partition, offset, limit: 500 }, signal);
       const now = new Map(page.messages.map((message) => [id(message), message.transaction]));
       const settled = (row) => (row.transaction && now.has(id(row)) ? { ...row, transaction: now.get(id(row)) } : row);
       [rows, held] = [rows.map(settled), held.map(settled)];
+      if (opened && settled(opened).transaction !== opened.transaction) choose(settled(opened));
       show();
     }
   };
@@ -183,7 +189,7 @@ export function messages(topic, query, signal) {
       h('div.toolbar', null, partitions.element), alert,
       h('div.told', null, told, h('div.actions', null,
         h('button', {
-          type: 'button', onclick: () => saveAs(topic, partitions.wanted(), rows.length),
+          type: 'button', onclick: () => saveAs(topic, listed ?? partitions.wanted(), rows.length),
         }, 'Export…'),
         canChange() && h('button', { type: 'button', onclick: () => importInto(topic, arrived) }, 'Import…'),
         canChange() && h('button.primary', {

@@ -8,13 +8,19 @@ import { base64, isText, readable } from './record.js';
 
 const FORMS = [['text', 'text'], ['base64', 'base64'], ['null', 'null']];
 
-export async function produce(topic, partitions, pattern, written) {
+/** The key and the value of a form, filled from `pattern` if there is one. Both offer the topic's latest schemas. */
+export async function keyAndValue(topic, pattern) {
   // Not everybody may read the schemas.
-  const { subjects } = pattern ? { subjects: [] } : await get(['topics', topic, 'schemas']).catch(() => ({ subjects: [] }));
+  const { subjects } = await get(['topics', topic, 'schemas']).catch(() => ({ subjects: [] }));
   const latest = (part) => {
     const version = subjects.find(({ name }) => name === `${topic}-${part}`)?.versions[0];
     return version && { schema_id: version.id, subject: `${topic}-${part}`, version: version.version };
   };
+  return [datum('Key', pattern?.key ?? null, 1, latest('key')), datum('Value', pattern?.value, 9, latest('value'))];
+}
+
+export async function produce(topic, partitions, pattern, written) {
+  const [key, value] = await keyAndValue(topic, pattern);
   const numbers = Array.from({ length: partitions }, (_, number) => [number, `Partition ${number}`]);
   const partition = select([['', 'By the key'], ...numbers], pattern?.partition);
   // What lies among dead letters belongs elsewhere.
@@ -22,8 +28,6 @@ export async function produce(topic, partitions, pattern, written) {
     value: topic, required: true, spellcheck: 'false', autocomplete: 'off',
     oninput: () => { partition.disabled = target.value !== topic; },
   });
-  const key = datum('Key', pattern ? pattern.key : null, 1, latest('key'));
-  const value = datum('Value', pattern ? pattern.value : { text: '' }, 9, latest('value'));
   const headers = headerRows(pattern?.headers ?? []);
   const done = h('p.done', { role: 'status' });
   value.input.autofocus = true;
@@ -69,9 +73,11 @@ export function headerRows(given) {
 
 /**
  * A key, a value or a header's value: text, bytes in base64, or none. What nobody has changed is sent as it
- * came: fields make other line ends of some. With a `schema`, or if `given` has one, it is typed as JSON.
+ * came: fields make other line ends of some. It can be typed as JSON for its own schema, or else for the `latest`.
+ * `given` is undefined for a new one.
  */
-export function datum(label, given, rows, schema = given?.decoded) {
+function datum(label, given, rows, latest) {
+  const schema = given?.decoded ?? latest;
   // A number has characters that a field does not take.
   const data = given && !isText(given) ? { base64: base64(given) } : given;
   const input = rows > 1 || data?.text?.includes('\n')
@@ -79,7 +85,8 @@ export function datum(label, given, rows, schema = given?.decoded) {
     : h('input', { spellcheck: 'false', autocomplete: 'off' });
   const usual = schema ? 'json' : 'text';
   const forms = schema ? [['json', `JSON for ${schema.subject}, version ${schema.version}`], ...FORMS] : FORMS;
-  const form = select(forms, data === null ? 'null' : data.base64 === undefined || schema ? usual : 'base64', {
+  const first = given === null ? 'null' : !given || given.decoded ? usual : data.base64 === undefined ? 'text' : 'base64';
+  const form = select(forms, first, {
     'aria-label': `${label ?? 'Value'} as`,
     onchange: () => {
       const both = given?.decoded ? { json: readable(given), base64: base64(given) } : {};
@@ -105,7 +112,7 @@ export function datum(label, given, rows, schema = given?.decoded) {
     input,
     element: h('div.datum', null, label && h('span', null, label), form, input),
     read() {
-      if (!isChanged && (given?.decoded || form.value !== 'json')) return given && { ...given, decoded: undefined };
+      if (!isChanged && given !== undefined) return given && { ...given, decoded: undefined };
       if (form.value === 'json') return { encode: { json: input.value, schema_id: schema.schema_id, message: schema.message } };
       return form.value === 'null' ? null : { [form.value]: input.value };
     },

@@ -45,7 +45,7 @@ export function reading(topic, wanted, { signal, add, live, changed, failed }) {
   const begin = wanted.search ? search : wanted.from === 'live' ? follow : pages;
   begin(hear).catch((error) => {
     if (own.signal.aborted) return;
-    state.isDone = true;
+    Object.assign(state, { isDone: true, hasFailed: true });
     failed(error);
     changed();
   });

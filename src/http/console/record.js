@@ -17,13 +17,20 @@ const NEAR = 1500;
 /** The node tells so much of a message that is asked for alone. */
 const MOST_ALONE_BYTES = 1 << 20;
 
-const visible = (text) => text.replaceAll('\x1b', '␛');
+// As shells write it: not every font has a sign for ESC.
+const visible = (text) => text.replaceAll('\x1b', '\\e');
 
 /** JSON with its letters as people read them: many writers escape all that are not ASCII. */
 const unescaped = (text) => text.replace(/\\u([\da-f]{4})|\\(.)/gi, (escape, code, sign) => {
   const letter = code ? String.fromCharCode(parseInt(code, 16)) : sign;
   return (code ? /["\\\p{Cc}\p{Bidi_C}]/u.test(letter) : sign !== '/') ? escape : letter;
 });
+
+/** A part of a text, which may be JSON or a coloured log line. */
+const legible = (text) => visible(unescaped(text));
+
+/** Only JSON has escapes: in other text, such as a path of Windows, a backslash stands for itself. */
+const asRead = (text) => (/^\s*["[{]/.test(text) ? legible(text) : visible(text));
 
 /** What a schema makes of a key or a value, or the beginning of that. */
 export const readable = ({ decoded, decoded_beginning: beginning }) => decoded?.readable ?? (decoded ?? beginning)?.json;
@@ -40,12 +47,15 @@ export function preview(data, find, where) {
   if (!data) return h('span.hint', null, 'null');
   if (readable(data)) return excerpt(unescaped(readable(data)), LINE, find, where);
   if (data.text === '') return h('span.hint', null, 'empty');
-  if (isText(data)) return excerpt(/^\s*["[{]/.test(data.text) ? unescaped(data.text) : visible(data.text), LINE, find, where);
+  if (isText(data)) return excerpt(asRead(data.text), LINE, find, where);
   const raw = octets(data);
   const value = number(raw);
   const size = data.truncated_from_bytes ?? raw.length;
   return [value, h('span.hint', null, `${value === null ? '' : ' '}(${bytes(size)}, binary)`)];
 }
+
+/** A line for a list, from the text that the node sends around a find that is far into a message. */
+export const previewFound = ({ of, text }, find) => excerpt(`…${legible(text)}`, LINE, find, of);
 
 /** What programs write as an int or a long, as Kafka Streams writes counts; null if it is too long. */
 function number(raw) {
@@ -59,7 +69,7 @@ function whole(data, find) {
   if (!data || (isText(data) && data.text === '')) return preview(data);
   const rest = data.truncated_from_bytes
     && h('span.hint', null, ` (the beginning of ${bytes(data.truncated_from_bytes)})`);
-  if (isText(data)) return [marked(data.text, find, 'header'), rest];
+  if (isText(data)) return [marked(asRead(data.text), find, 'header'), rest];
   const raw = octets(data);
   const value = number(raw);
   return h('span', { title: digits(raw.subarray(0, 64)) }, value ?? digits(raw.subarray(0, 64)),
@@ -79,7 +89,7 @@ export function record(topic, message, { close, again, find }) {
   const { partition, offset } = message;
   const tooLong = isTooLong(message);
   return h('div', null,
-    h('div.head', null, h('h2', null, `Partition ${partition}, offset ${count(offset)}`),
+    h('div.head', null, h('h2', null, `Partition ${partition}, offset ${count(offset)} `, outcome(message)),
       h('button.quiet', { type: 'button', 'aria-label': 'Close', title: 'Close (Esc)', onclick: close }, '✕')),
     h('p.facts', null, `${date(message.timestamp_ms)} ${clock(message.timestamp_ms)}, set by the `,
       message.timestamp_type === 'log_append_time' ? 'broker' : 'producer', `, ${bytes(message.size_bytes)}`),
@@ -117,7 +127,7 @@ export function contents(topic, message, find) {
 
 /** What was found where the text is not shown yet. */
 function around({ of, at_bytes: at, text }, find) {
-  return h('p.found', null, h('small', null, `Found at byte ${count(at)}`), ' …', marked(unescaped(text), find, of), '…');
+  return h('p.found', null, h('small', null, `Found at byte ${count(at)}`), ' …', marked(legible(text), find, of), '…');
 }
 
 const NAMES = { key: 'Key', value: 'Value' };
@@ -161,12 +171,13 @@ function part(where, data, { path, find, found }) {
   // It draws as much as there is room for, so it has to be in the page.
   queueMicrotask(() => show(names[0]));
   const copied = decoded ? (size ? wholeReadable : readable(data)) : ways.Text ? (size ? text : data.text) : ways.Number && number(octets(data));
-  const far = ways.Text && find?.isIn(where) && data.text.search(find.pattern) > NEAR;
+  const searched = find?.isIn(where) && (decoded || ways.Text) && asRead(readable(data) ?? data.text);
+  const far = searched && searched.search(find.pattern) > NEAR;
   return h('section.part', null,
     h('h3', null, name, ' ', choices, copied && copy(copied),
       size && h('a', { href: address(path), download: '' }, 'Download')),
     decoded && h('p.hint', null, `Schema ${decoded.schema_id}: ${decoded.subject}, version ${decoded.version}`),
-    found ? around(found, find) : far && h('p.found', null, excerpt(data.text, LINE, find, where), '…'),
+    found ? around(found, find) : far && h('p.found', null, excerpt(searched, LINE, find, where), '…'),
     place);
 }
 

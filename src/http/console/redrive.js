@@ -6,7 +6,7 @@ import { draw, h } from './dom.js';
 import { count, lasting, plural } from './format.js';
 import { canChange } from './live.js';
 import { problem } from './notices.js';
-import { datum, headerRows } from './produce.js';
+import { headerRows, keyAndValue } from './produce.js';
 
 const PAUSE_MS = 700;
 const RATE = 100;
@@ -79,14 +79,13 @@ export function sendMany(queue, search, begun) {
 }
 
 /** Sends back one letter: as it is, or with `edits` as the form says. */
-export function sendOne(queue, letter, edits, begun) {
+export async function sendOne(queue, letter, edits, begun) {
   const { source, message, is_redriven: again } = letter;
-  const key = datum('Key', message ? message.key : null, 1);
-  const value = datum('Value', message ? message.value : { text: '' }, 9);
+  const [key, value] = edits ? await keyAndValue(source.topic, message) : [];
   const headers = headerRows((message?.headers ?? []).filter(([name]) => name !== COUNT_HEADER));
   const limit = number(MOST_REDRIVES);
   const trust = h('input', { type: 'checkbox' });
-  value.input.autofocus = true;
+  if (edits) value.input.autofocus = true;
   ask({
     title: `Redrive dead letter ${letter.letter}${again ? ' again' : ''}?`, action: 'Redrive', wide: edits,
     fields: [

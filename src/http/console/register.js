@@ -21,9 +21,11 @@ export function register(topic, subjects, registered) {
   const check = async (signal) => {
     try {
       const answer = await registry(['compatibility', 'subjects', subject.value, 'versions'], { verbose: true }, body(), signal);
+      // The registry calls a schema that it cannot parse incompatible.
+      const isInvalid = answer.messages?.some((message) => message.startsWith('Invalid schema'));
       draw(verdict, answer.is_compatible
         ? h('p.done', null, latest ? 'Compatible with the earlier versions.' : 'Valid. It will be the first version.')
-        : h('div.notice.warn', null, h('strong', null, 'Not compatible'),
+        : h('div.notice.warn', null, h('strong', null, isInvalid ? 'Not valid' : 'Not compatible'),
           h('ul', null, answer.messages.map((message) => h('li', null, message)))));
       ready(answer.is_compatible);
     } catch (error) {

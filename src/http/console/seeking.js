@@ -22,17 +22,21 @@ const SINCE = [
 /** Calls `begin(wanted)` whenever something else is wanted. */
 export function controls(query, begin) {
   const seek = () => {
+    offerPoint();
+    restrict();
+    if (!point.hidden && !point.value) point.focus();
+    else changed();
+  };
+  const offerPoint = () => {
     point.type = from.value === 'time' ? 'datetime-local' : 'number';
     point.hidden = from.value !== 'offset' && from.value !== 'time';
     point.setAttribute('aria-label', from.value === 'time' ? 'Time' : 'Offset');
     // An offset is one of a partition.
     if (from.value === 'offset' && !partition.value) partition.value = '0';
-    restrict();
-    if (!point.hidden && !point.value) point.focus();
-    else changed();
   };
   let isSearch = Boolean(query.q || query.path);
   const changed = () => {
+    leaveLive();
     restrict();
     const { search: sought, ...rest } = wanted();
     // "Back" leads from a search to the messages.
@@ -45,21 +49,24 @@ export function controls(query, begin) {
   const partition = h('select', { 'aria-label': 'Partition', onchange: changed });
   const from = select(FROM, query.from ?? 'end', { 'aria-label': 'Order', onchange: seek });
   const point = h('input.point', { step: 1, hidden: true, onchange: changed });
-  const text = search('Search the whole topic', { value: query.q ?? '' });
+  const text = search('Search the whole topic', { value: query.q ?? '', oninput: () => restrict() });
   const place = select(IN, query.in ?? 'any', { 'aria-label': 'Where to search', onchange: () => isSearch && changed() });
   const path = h('input.path', {
     placeholder: 'JSON path, e.g. a.b', 'aria-label': 'JSON path', value: query.path ?? '', spellcheck: 'false',
-    oninput: () => { place.disabled = Boolean(path.value); },
+    oninput: () => restrict(),
   });
-  place.disabled = Boolean(path.value);
   const since = select(SINCE, query.since ?? '', { 'aria-label': 'How old', onchange: () => isSearch && changed() });
 
+  /** A search reads what is there already. */
+  const leaveLive = () => {
+    if ((text.value || path.value) && from.value === 'live') from.value = 'end';
+  };
   /** Disables what would not be obeyed. */
   const restrict = () => {
     const searches = Boolean(text.value || path.value);
-    if (searches && from.value === 'live') from.value = 'end';
     from.querySelector('[value=live]').disabled = searches;
-    since.disabled = from.value === 'time';
+    place.disabled = !text.value || Boolean(path.value);
+    since.disabled = !searches || from.value === 'time';
     partition.options[0].disabled = from.value === 'offset';
   };
 
@@ -74,14 +81,11 @@ export function controls(query, begin) {
   });
 
   partition.append(h('option', { value: '' }, 'All partitions'));
-  if (query.partition) {
-    partition.append(h('option', { value: query.partition, selected: true }, `Partition ${query.partition}`));
-  }
-  if (query.point) {
-    point.type = query.from === 'time' ? 'datetime-local' : 'number';
-    point.value = query.point;
-    point.hidden = false;
-  }
+  const linked = query.partition || (from.value === 'offset' && '0');
+  if (linked) partition.append(h('option', { value: linked, selected: true }, `Partition ${linked}`));
+  offerPoint();
+  point.value = query.point ?? '';
+  leaveLive();
   restrict();
   const form = h('form.search', {
     role: 'search',

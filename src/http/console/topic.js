@@ -5,7 +5,7 @@ import { configs } from './configs.js';
 import { copy, follow } from './copying.js';
 import { ask, field } from './dialog.js';
 import { draw, h } from './dom.js';
-import { count, plural, sizeOf } from './format.js';
+import { plural, sizeOf } from './format.js';
 import { fresh } from './fresh.js';
 import { canChange, canChangeCluster } from './live.js';
 import { messages } from './messages.js';
@@ -117,7 +117,7 @@ function summary(topic) {
   return [
     plural(topic.partitions.length, 'partition'), ' × ',
     plural(replicas(topic), 'replica'),
-    known.length > 0 && `, ${count(records)} offsets, ${sizeOf(known)}`,
+    known.length > 0 && `, ${plural(records, 'offset')}, ${sizeOf(known)}`,
     known.some((partition) => partition.size_bytes != null) && isTiered(topic) && ' local',
     known.length < topic.partitions.length && `, ${plural(topic.partitions.length - known.length, 'partition')} not known`,
     own.map((config) => `, ${config.name}=${config.value}`),
