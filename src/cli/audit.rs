@@ -205,12 +205,4 @@ mod tests {
         }
         assert!(parse_time("1h").is_err());
     }
-
-    #[test]
-    fn json_is_safe_for_a_terminal_and_says_the_same() {
-        let name = "ä\u{1b}\u{9b}2J\u{202e}\u{fffd}";
-        let json = escaped(&serde_json::to_string(name).unwrap());
-        assert_eq!(printable(&json), json);
-        assert_eq!(serde_json::from_str::<String>(&json).unwrap(), name);
-    }
 }

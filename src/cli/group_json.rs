@@ -14,8 +14,6 @@ use ottla_client::streams::group::{StreamsGroupDescription, Task, TaskRoles};
 use ottla_client::{ClientFailure, Cluster};
 use ottla_types::{LeaderEpoch, TopicPartition};
 
-use crate::consumer_groups::describe::time_lags;
-
 /// Those of `groups` that are in one of `states`, or all if there are none.
 pub(crate) fn listed(groups: &[ListedGroup], states: &[String]) -> Value {
     let wanted = groups.iter().filter(|group| states.is_empty() || states.contains(&group.state));
@@ -82,7 +80,7 @@ pub(crate) async fn offsets(
     let assigned = group.members.iter().flat_map(|member| &member.assignment);
     let partitions: BTreeSet<TopicPartition> = committed.keys().chain(assigned).cloned().collect();
     let ends = cluster.log_offsets(&partitions, LogPoint::End, false).await?;
-    let lags_ms = time_lags(cluster, &committed).await;
+    let lags_ms = cluster.time_lags(&committed).await;
     let rows = partitions.iter().map(|name| {
         let (current, end) = (committed.get(name), ends.get(name));
         json!({

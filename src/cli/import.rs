@@ -8,9 +8,10 @@ use anyhow::{Context, anyhow};
 use clap::Args;
 
 use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::schemas::codec::registry;
 use ottla_client::ClusterOptions;
-use ottla_client::import::{Import, ImportOptions};
-use ottla_client::options::ProducerOptions;
+use ottla_client::import::{Import, ImportOptions, TopicRules};
+use ottla_client::options::{ConsumerOptions, ProducerOptions};
 use ottla_types::TopicName;
 use ottla_types::text::count;
 
@@ -51,16 +52,17 @@ pub(super) async fn run(args: ImportArgs) -> anyhow::Result<ExitCode> {
     let cluster =
         connect(ClusterOptions::from_properties(&servers, "ottla-import", &properties)?).await?;
     let topic = TopicName::new(&args.topic);
+    let registry = registry(&cluster, &ConsumerOptions::from_properties(&properties)?).await?;
+    let rules = TopicRules::of(&cluster, &topic, &writing, registry).await?;
     let options = ImportOptions {
-        partitions: cluster.topic(&topic, false).await?.partitions.len(),
         is_by_key: args.by_key,
         has_new_timestamps: args.new_timestamps,
         max_records: usize::MAX,
     };
-    let import = Import::read(&file, options)
+    let import = Import::read(&file, options, rules)
         .map_err(|fault| anyhow!("{path}: {fault}; nothing was imported"))?;
     drop(file);
-    if let Some(warning) = import.retention_warning(&cluster, &topic).await {
+    if let Some(warning) = &import.warning {
         eprintln!("WARN {warning}");
     }
     let (records, skipped) = (count(import.record_count(), "record"), import.skipped);

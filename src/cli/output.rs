@@ -84,12 +84,12 @@ mod tests {
 
     #[test]
     fn text_loses_control_characters_and_json_keeps_them_escaped() {
-        let name = "ü\x1b[2J\r\u{9b}\u{202e}\x7f";
+        let name = "ü\x1b[2J\r\u{9b}\u{202e}\x7f\u{fffd}";
         let mut out = Printable(Vec::new());
         write!(out, "a\t{name}\n\n{}", json_text(&name.into())).unwrap();
         let text = String::from_utf8(out.0).unwrap();
         let (plain, json) = text.split_once("\n\n").unwrap();
-        assert_eq!(plain, "a\tü\u{fffd}[2J\u{fffd}\u{fffd}\u{fffd}\u{fffd}");
+        assert_eq!(plain, "a\tü\u{fffd}[2J\u{fffd}\u{fffd}\u{fffd}\u{fffd}\u{fffd}");
         assert_eq!(serde_json::from_str::<String>(json).unwrap(), name);
     }
 }

@@ -27,14 +27,10 @@ impl Table {
     }
 
     /// Adds a row, one cell per column. Clients choose the names of groups and of themselves, so
-    /// terminal control characters are not printed. A cell in a column without padding may have
-    /// several lines.
+    /// terminal control characters are not printed.
     pub(super) fn row(&mut self, mut cells: Vec<String>) {
-        for (column, cell) in self.columns.iter().zip(&mut cells) {
-            *cell = match column.width {
-                0 => cell.split('\n').map(printable).collect::<Vec<_>>().join("\n"),
-                _ => printable(cell).into_owned(),
-            };
+        for cell in &mut cells {
+            *cell = printable(cell).into_owned();
         }
         for (column, cell) in self.columns.iter_mut().zip(&cells) {
             if column.width > 0 {
@@ -42,6 +38,13 @@ impl Table {
             }
         }
         self.rows.push(cells);
+    }
+
+    /// Adds a line of details below the last row.
+    pub(super) fn detail(&mut self, line: &str) {
+        if let Some(cell) = self.rows.last_mut().and_then(|row| row.last_mut()) {
+            *cell += &format!("\n    {}", printable(line));
+        }
     }
 }
 
@@ -98,7 +101,7 @@ mod tests {
     #[test]
     fn control_characters_in_cells_are_replaced() {
         let mut table = Table::new(&[("GROUP", 6), ("HOST", 0)]);
-        table.row(["a\nb\x1b[2J", "h\r"].map(str::to_owned).to_vec());
+        table.row(["a\nb\x1b[2J", "h\n"].map(str::to_owned).to_vec());
         assert_eq!(table.to_string(), "\nGROUP   HOST\na\u{fffd}b\u{fffd}[2J h\u{fffd}\n");
     }
 }

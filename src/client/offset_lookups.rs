@@ -8,9 +8,12 @@ use futures::stream::FuturesUnordered;
 
 use crate::cluster::Cluster;
 use crate::error::ClientFailure;
+use crate::groups::offsets::Offsets;
 use crate::log_offsets::{LogPoint, request};
 use ottla_protocol::messages::list_offsets::{ListOffsetsRequest, ListOffsetsResponse};
-use ottla_protocol::own::offset_lookups::{ABORTED, LATER, NO_RECORD, OPEN, OffsetLookup};
+use ottla_protocol::own::offset_lookups::{
+    ABORTED, COMMITTED, LATER, NO_RECORD, OPEN, OffsetLookup,
+};
 use ottla_types::{ErrorCode, Offset, TimestampMs, TopicPartition};
 
 /// The place of a record.
@@ -62,6 +65,8 @@ enum Question {
 struct Lookup {
     pending: BTreeMap<TopicPartition, BTreeSet<Offset>>,
     answers: BTreeMap<Position, i64>,
+    /// False to wait for partitions without a leader.
+    skips_offline: bool,
 }
 
 impl Cluster {
@@ -71,9 +76,7 @@ impl Cluster {
         positions: impl IntoIterator<Item = Position>,
         patience: Duration,
     ) -> BTreeMap<Position, Unread> {
-        let mut lookup = Lookup::of(positions);
-        let _ =
-            tokio::time::timeout(patience, self.look_up(Question::Timestamp, &mut lookup)).await;
+        let lookup = self.look_up_now(Question::Timestamp, positions, patience).await;
         let known = lookup.answers.into_iter().filter_map(|(position, answer)| match answer {
             NO_RECORD => Some((position, Unread::Nothing)),
             0.. => Some((position, Unread::Since(TimestampMs(answer)))),
@@ -82,19 +85,43 @@ impl Cluster {
         known.collect()
     }
 
-    /// Those of these records whose transactions are aborted or open.
+    /// The age of the first unread record of each partition in milliseconds, where its leader tells it.
+    pub async fn time_lags(&self, committed: &Offsets) -> BTreeMap<TopicPartition, i64> {
+        let positions: Vec<_> =
+            committed.iter().map(|(partition, it)| (partition.clone(), it.offset)).collect();
+        let (unread, now) =
+            (self.unread(positions, self.options().api_timeout).await, self.clock().wall());
+        unread.into_iter().map(|((partition, _), unread)| (partition, unread.lag_ms(now))).collect()
+    }
+
+    /// Tells of each record whether its transaction is aborted or open. Leaves out offsets without a record.
     pub async fn withheld(
         &self,
         records: impl IntoIterator<Item = Position>,
-    ) -> Result<BTreeMap<Position, Withheld>, ClientFailure> {
+    ) -> Result<BTreeMap<Position, Option<Withheld>>, ClientFailure> {
         let mut lookup = Lookup::of(records);
         self.look_up(Question::Outcome, &mut lookup).await?;
-        let withheld = lookup.answers.into_iter().filter_map(|(position, answer)| match answer {
-            ABORTED => Some((position, Withheld::Aborted)),
-            OPEN => Some((position, Withheld::Uncommitted)),
-            _ => None,
-        });
-        Ok(withheld.collect())
+        Ok(lookup.withheld())
+    }
+
+    /// The same, but it leaves out what is not known within `patience`.
+    pub async fn withheld_now(
+        &self,
+        records: impl IntoIterator<Item = Position>,
+        patience: Duration,
+    ) -> BTreeMap<Position, Option<Withheld>> {
+        self.look_up_now(Question::Outcome, records, patience).await.withheld()
+    }
+
+    async fn look_up_now(
+        &self,
+        question: Question,
+        positions: impl IntoIterator<Item = Position>,
+        patience: Duration,
+    ) -> Lookup {
+        let mut lookup = Lookup { skips_offline: true, ..Lookup::of(positions) };
+        let _ = tokio::time::timeout(patience, self.look_up(question, &mut lookup)).await;
+        lookup
     }
 
     async fn look_up(&self, question: Question, lookup: &mut Lookup) -> Result<(), ClientFailure> {
@@ -103,7 +130,7 @@ impl Cluster {
             let known = lookup.answers.len();
             let (by_leader, offline) =
                 self.by_leader(&lookup.pending.keys().cloned().collect()).await?;
-            if matches!(question, Question::Timestamp) {
+            if lookup.skips_offline {
                 lookup.pending.retain(|partition, _| !offline.contains(partition));
             }
             let mut failure = None;
@@ -159,6 +186,16 @@ impl Lookup {
             lookup.pending.entry(partition).or_default().insert(offset);
         }
         lookup
+    }
+
+    fn withheld(self) -> BTreeMap<Position, Option<Withheld>> {
+        let known = self.answers.into_iter().filter_map(|(position, answer)| match answer {
+            ABORTED => Some((position, Some(Withheld::Aborted))),
+            OPEN => Some((position, Some(Withheld::Uncommitted))),
+            COMMITTED => Some((position, None)),
+            _ => None,
+        });
+        known.collect()
     }
 
     /// Takes the answers of a response. Fails if a partition has an error.

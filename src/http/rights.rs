@@ -13,6 +13,7 @@ use axum::http::request::Parts;
 
 use crate::error::ApiError;
 use ottla_node::security::Rights;
+use ottla_protocol::own::SCHEMAS;
 use ottla_security::ANONYMOUS;
 use ottla_security::acl::{Acl, Operation, ResourceType};
 use ottla_types::ErrorCode;
@@ -120,6 +121,19 @@ impl UserRights {
         let message = "nobody logs in at this node, so it changes no user and no ACL: set authorizer.class.name, \
                        or use ottla configs and ottla acls";
         self.rights().map(drop).ok_or_else(|| ApiError::kafka(ErrorCode::SecurityDisabled, message))
+    }
+
+    /// Writing with a schema needs no right to read the registry, but a denial counts: the request may name any
+    /// subject or id, and the answer tells of it.
+    pub fn refuse_denied_schemas(&self) -> Result<(), ApiError> {
+        let current = self.current()?;
+        match current
+            .rights()
+            .is_some_and(|it| it.is_denied(Operation::Read, ResourceType::Topic, SCHEMAS))
+        {
+            true => current.require_read(SCHEMAS),
+            false => Ok(()),
+        }
     }
 
     pub fn require_read(&self, topic: &str) -> Result<(), ApiError> {

@@ -3,15 +3,15 @@
 
 use ottla_log::{Log, ReadError, ReadMode};
 use ottla_protocol::own::offset_lookups::{ABORTED, COMMITTED, LATER, NO_RECORD, OPEN, UNKNOWN};
-use ottla_record::{Batch, MAX_DECOMPRESSED_BYTES, Records, TimestampType, batches};
+use ottla_record::{Batch, BatchHeader, Records, batches};
 use ottla_types::Offset;
 
 /// What one request may read. The client asks for the rest again.
 const BUDGET_BYTES: usize = 32 << 20;
 /// What a lookup costs at least.
 const LOOKUP_BYTES: usize = 4 << 10;
-/// A batch whose timestamps lie closer together is not unpacked.
-const PRECISION_MS: i64 = 1_000;
+/// The first record of a batch that unpacks to more stands for all of them.
+const MAX_UNPACKED_BYTES: usize = 4 << 20;
 
 /// The lookups of one request.
 #[derive(Debug, Default)]
@@ -22,7 +22,7 @@ pub struct Lookups {
 }
 
 impl Lookups {
-    /// For each offset, the timestamp of the first committed record from there on.
+    /// For each offset, the timestamp of the first record from there on that is not aborted.
     pub fn timestamps(&mut self, log: &Log, offsets: &[i64]) -> Vec<i64> {
         let each =
             offsets.iter().map(|at| self.answer(log, Offset(*at), |it, at| it.timestamp(log, at)));
@@ -82,25 +82,25 @@ impl Lookups {
     }
 
     fn timestamp(&mut self, log: &Log, mut at: Offset) -> Result<i64, ReadError> {
-        for _ in 0..BUDGET_BYTES / LOOKUP_BYTES {
+        let most = self.used_bytes + BUDGET_BYTES;
+        while self.used_bytes < most {
             let Some(batch) = self.batch(log, at)? else { return Ok(NO_RECORD) };
-            let header = &batch.header;
-            let is_narrow = header.timestamp_type() == TimestampType::LogAppendTime
-                || (0..PRECISION_MS)
-                    .contains(&header.max_timestamp.0.saturating_sub(header.base_timestamp.0));
-            let found = match header.is_control() || header.record_count == 0 {
-                true => None,
-                false if is_narrow => Some(header.max_timestamp),
-                false => {
-                    let Ok(content) = batch.content(MAX_DECOMPRESSED_BYTES) else { break };
-                    self.used_bytes += content.len();
-                    let Ok(records) = Records::new(header.clone(), content) else { break };
-                    records.map_while(Result::ok).find(|it| it.offset >= at).map(|it| it.timestamp)
-                }
+            let (header, from) = (&batch.header, at);
+            at = header.next_offset();
+            if header.is_control() || is_aborted(log, header)? {
+                continue;
+            }
+            let content = batch.content(MAX_UNPACKED_BYTES);
+            self.used_bytes += content.as_ref().map_or(MAX_UNPACKED_BYTES, |it| it.len());
+            let found = match content.and_then(|content| Records::new(header.clone(), content)) {
+                Ok(records) => records
+                    .map_while(Result::ok)
+                    .find(|it| it.offset >= from)
+                    .map(|it| it.timestamp),
+                Err(_) => Some(header.base_timestamp.min(header.max_timestamp)),
             };
-            match found {
-                Some(timestamp) => return Ok(timestamp.0.max(UNKNOWN)),
-                None => at = header.next_offset(),
+            if let Some(timestamp) = found {
+                return Ok(timestamp.0.max(UNKNOWN));
             }
         }
         Ok(UNKNOWN)
@@ -112,4 +112,11 @@ impl Lookups {
         self.used_bytes += slice.records.len().max(LOOKUP_BYTES);
         Ok(batches(&slice.records).next().and_then(Result::ok))
     }
+}
+
+fn is_aborted(log: &Log, header: &BatchHeader) -> Result<bool, ReadError> {
+    let aborted =
+        || log.aborted_transactions(ReadMode::Blocking, header.base_offset, header.next_offset());
+    Ok(header.is_transactional()
+        && aborted()?.iter().any(|it| it.producer_id == header.producer_id))
 }

@@ -38,7 +38,7 @@ pub struct Found {
     pub scanned_bytes: usize,
     /// The number of records that were searched.
     pub scanned_records: usize,
-    /// The greatest timestamp of the first batch with records that was searched, and the first one of the last.
+    /// The least and the greatest timestamp in the headers of the batches that were searched.
     pub timestamps: Option<(TimestampMs, TimestampMs)>,
 }
 
@@ -222,9 +222,9 @@ impl Scan {
         let stamps = batch.header.timestamp_type();
         if !batch.header.is_control() {
             let (max, base) = (batch.header.max_timestamp, batch.header.base_timestamp);
-            let first = self.found.timestamps.map_or(max, |(first, _)| first);
-            let last = if stamps == TimestampType::CreateTime { base.min(max) } else { max };
-            self.found.timestamps = Some((first, last));
+            let min = if stamps == TimestampType::CreateTime { base.min(max) } else { max };
+            let (least, greatest) = self.found.timestamps.unwrap_or((min, max));
+            self.found.timestamps = Some((least.min(min), greatest.max(max)));
         }
         for record in self.search.find(batch)? {
             // The first batch may begin before the slice, and the last one end after it.

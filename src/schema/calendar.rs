@@ -106,8 +106,10 @@ pub(crate) fn date(text: &str) -> Result<NaiveDate, &'static str> {
 pub(crate) fn time(text: &str) -> Result<NaiveTime, &'static str> {
     let mut times = ["%H:%M:%S%.f", "%H:%M"].into_iter();
     let time = times.find_map(|format| NaiveTime::parse_from_str(text, format).ok());
-    // A leap second has no number.
-    let time = time.filter(|time| i64::from(time.nanosecond()) < NANOS);
+    // A leap second has no number, and chrono drops a tenth digit.
+    let time = time.filter(|time| {
+        i64::from(time.nanosecond()) < NANOS && text.len() <= "00:00:00.123456789".len()
+    });
     time.ok_or("a time is written like \"23:59:59.5\"")
 }
 

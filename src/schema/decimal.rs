@@ -107,7 +107,8 @@ impl Rounded {
         let is_long = |literal: &&str| {
             let mantissa = literal.split(['e', 'E']).next().unwrap_or_default();
             let digits = mantissa.trim_matches(['0', '.', '-']).bytes();
-            digits.filter(u8::is_ascii_digit).count() > EXACT_DIGITS
+            let is_too_small = literal.parse() == Ok(0.0);
+            digits.filter(u8::is_ascii_digit).count() > if is_too_small { 0 } else { EXACT_DIGITS }
         };
         let literals = json.split(|c| !matches!(c, '0'..='9' | '.' | '-' | '+' | 'e' | 'E'));
         Rounded(
@@ -138,6 +139,7 @@ mod tests {
             ("18446744073709551615", Some("18446744073709551615")),
             (r#""1.0000000000000000001""#, Some("1.0000000000000000001")),
             ("1.0000000000000000001", None),
+            ("1e-400", None),
             ("123456789012345678901234567890", None),
             (r#""19,99""#, None),
             (r#""1_000""#, None),

@@ -4,6 +4,7 @@ use crate::framing::{self, SchemaId};
 use crate::reader::Reader;
 use crate::registry::Version;
 use crate::{Invalid, Notation, SchemaType};
+use ottla_types::text;
 
 impl Reader {
     /// Encodes readable JSON with the schema `id`. `message` names one of a Protobuf schema. `header` is the value
@@ -21,9 +22,8 @@ impl Reader {
             |id| Invalid(format!("schema {id} is not in the registry, or you may not read it"));
         let known = self.known(id).ok_or_else(|| unknown(id))?;
         let data = known.schema.encode_in(Notation::Readable, json, message);
-        let data = data.map_err(|fault| {
-            Invalid(format!("it does not fit schema {}: {fault}", known.version.id))
-        })?;
+        let data =
+            data.map_err(|fault| Invalid(format!("{fault} (schema {})", known.version.id)))?;
         let Some(named) = header.and_then(framing::in_header) else {
             return Ok(framing::join(known.version.id, &data));
         };
@@ -46,15 +46,17 @@ impl Reader {
         text: &[u8],
         header: Option<&[u8]>,
     ) -> Result<Option<Vec<u8>>, Invalid> {
-        let Ok(json) = str::from_utf8(text) else { return Ok(None) };
-        let json = json.trim_start_matches('\u{feff}');
-        let named = framing::named(original.unwrap_or_default(), header);
-        let known = named.and_then(|(id, data)| Some((id, self.known(id)?, data)));
-        // JSON is no Avro or Protobuf, even if it can be decoded as that by chance.
-        let is_json = serde_json::from_str::<serde::de::IgnoredAny>(json).is_ok();
-        if !is_json && (framing::split(text).is_some() || self.decode(text, header).is_some()) {
+        let typed = text::decode(text);
+        let is_binary = !typed
+            .as_ref()
+            .is_ok_and(|it| !it.contains(|c: char| c.is_control() && !c.is_whitespace()));
+        if is_binary && self.decode(text, header).is_some() {
             return Ok(None);
         }
+        let named = framing::named(original.unwrap_or_default(), header);
+        let known = named.and_then(|(id, data)| Some((id, self.known(id)?, data)));
+        let json = typed
+            .map_err(|error| Invalid(format!("it is neither JSON nor fits its schema: {error}")));
         let latest = self.registry().version(subject, Version::Latest, false).ok();
         // With a JSON schema, producers often leave out the id.
         let latest = latest.filter(|it| it.content.schema_type != SchemaType::Json);
@@ -62,10 +64,14 @@ impl Reader {
             (Some((id, known, data)), ..) => (id, known.schema.message_of(data)),
             (None, Some(latest), _) => (SchemaId::Id(latest.id), None),
             // A binary number looks like an id too, but nobody replaces it with an object.
-            (None, None, Some((id, _))) if json.trim_start().starts_with('{') => (id, None),
+            (None, None, Some((id, _)))
+                if json.as_ref().is_ok_and(|it| it.trim_start().starts_with('{')) =>
+            {
+                (id, None)
+            }
             (None, None, _) => return Ok(None),
         };
-        self.encode((id, message.as_deref()), json, header).map(Some)
+        self.encode((id, message.as_deref()), &json?, header).map(Some)
     }
 }
 
@@ -115,6 +121,8 @@ mod tests {
             ("none", &[2], b"42", Some(&header[..]), Ok(Some(&[84]))),
             ("none", &[2], b"4", Some(&header), Ok(Some(&[8]))),
             ("avro", &old, &new, None, Ok(None)),
+            ("avro", &old, b"\xff\xfe4\x002\x00", None, Ok(Some(&new))),
+            ("none", &[2], b"x", Some(&header), Err("no JSON")),
             ("json", b"{}", b"[]", None, Ok(None)),
             ("none", b"plain", b"42", None, Ok(None)),
             ("none", &old, b"forty-two", None, Err("no JSON")),

@@ -6,7 +6,7 @@
 //! - [`difference`]: a place in which the reader of a record cannot understand its writer
 //! - [`avro`], [`json`], [`protobuf`]: one language each: parse, compare, encode and decode;
 //!   [`parsed`]: a schema in any of them
-//! - [`Notation`]: records as the language's own JSON, or as people type them, with `decimal` and `calendar`
+//! - `notation`: records as the language's own JSON, or as people type them, with `decimal` and `calendar`
 //! - [`registry`]: the state of the registry
 //! - [`framing`]: how a record names its schema; [`subject_strategy`]: the subject of that;
 //!   [`reader`]: reads what they name; `editing`: writes what people type

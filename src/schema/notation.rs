@@ -8,6 +8,7 @@ pub enum Notation {
     Standard,
     /// As people type them: `"19.99"`, `"2027-01-31"`.
     Readable,
-    /// Both, for input of unknown origin. A value that may mean two things is refused.
+    /// Both, for input of unknown origin. A value that may mean two things is refused. As output it is the standard
+    /// JSON, with escapes where a decimal's bytes would pass for typed text: so it is read again as it was.
     Either,
 }

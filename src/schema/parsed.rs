@@ -114,7 +114,7 @@ impl Parsed {
         with_schema!(self, schema => schema.encode(json))
     }
 
-    /// Like [`Parsed::decode`], in a notation. [`Notation::Either`] gives the readable one.
+    /// Like [`Parsed::decode`], in a notation.
     ///
     /// # Errors
     /// The bytes do not fit the schema.

@@ -165,6 +165,19 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
+    #[test]
+    fn option_is_one_word_of_a_shell() {
+        for (value, expected) in [
+            ("a.b-c", "--group a.b-c"),
+            ("", "--group ''"),
+            ("it's; ü", r"--group 'it'\''s; ü'"),
+            ("-x", "--group=-x"),
+            ("a'\x1b\n", r"--group $'a\'\x1b\n'"),
+        ] {
+            assert_eq!(shell_option("--group", value), expected);
+        }
+    }
+
     /// Encodes `text` as UTF-16.
     fn wide(text: &str, bytes_of: fn(u16) -> [u8; 2]) -> Vec<u8> {
         text.encode_utf16().flat_map(bytes_of).collect()

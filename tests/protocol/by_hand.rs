@@ -61,6 +61,7 @@ fn list_offsets_v11_matches_bytes_written_by_hand() {
             }],
         }],
         timeout_ms: 1000,
+        ..Default::default()
     };
     #[rustfmt::skip]
     let bytes: &[u8] = &[
@@ -94,6 +95,7 @@ fn list_offsets_v11_matches_bytes_written_by_hand() {
                 leader_epoch: 7,
             }],
         }],
+        ..Default::default()
     };
     #[rustfmt::skip]
     let bytes: &[u8] = &[

@@ -183,6 +183,20 @@ fn hash_names(text: &str) -> Vec<String> {
     names
 }
 
+/// The tools print through `cli/output.rs`, which keeps clients' control characters from the terminal.
+pub fn output(source: &Source) -> Vec<String> {
+    if !source.is_in("cli") || source.path == "cli/output.rs" {
+        return Vec::new();
+    }
+    let is_written =
+        |at: &usize| !source.shipped[*at + "io::stdout()".len()..].starts_with(".is_terminal");
+    let raw = places(&source.shipped, "io::stdout()").into_iter().filter(is_written);
+    raw.map(|at| {
+        format!("src/{}:{}: use output::stdout()", source.path, line_of(&source.shipped, at))
+    })
+    .collect()
+}
+
 /// Threads, clocks and randomness come in through the seams only.
 pub fn seams(source: &Source) -> Vec<String> {
     if SEAMS.contains(&source.path.as_str()) {
@@ -459,6 +473,15 @@ fn threads_and_clocks_stay_in_the_seams() {
     ] {
         assert_eq!(count(seams, path, text), complaints, "{path}: {text}");
     }
+}
+
+#[test]
+fn tools_print_only_through_their_filter() {
+    assert_eq!(
+        count(output, "cli/x.rs", "fn a() { io::stdout().write(b); io::stdout().is_terminal() }"),
+        1
+    );
+    assert_eq!(count(output, "cli/output.rs", "fn a() { io::stdout() }"), 0);
 }
 
 #[test]

@@ -236,6 +236,7 @@ fn complaints(sources: &[Source]) -> Vec<String> {
         }
         all.extend(checks::purity(source));
         all.extend(checks::seams(source));
+        all.extend(checks::output(source));
         all.extend(checks::order(source));
         all.extend(checks::size(source));
         all.extend(checks::name(source));

@@ -4,8 +4,9 @@ use std::fmt;
 
 use super::families::{COMMITTED, GROUP_LAG, GROUP_LAG_SECONDS, GROUPS, REBALANCES};
 use super::page::{Page, Value};
-use super::sources::BrokerSources;
-use ottla_coordinator::group_coordinator::{CommittedOffset, GroupsOverview};
+use super::rebalances::Rebalances;
+use ottla_coordinator::group_coordinator::{CommittedOffset, GroupCoordinator, GroupsOverview};
+use ottla_node::background::lag_times::LagTimes;
 use ottla_types::TimestampMs;
 
 /// The states of groups of all protocols.
@@ -22,17 +23,17 @@ const STATES: [&str; 8] = [
 
 pub(super) fn write_metrics(
     page: &mut Page<'_>,
-    broker: Option<&BrokerSources>,
+    groups: Option<(&GroupCoordinator, &Rebalances, &LagTimes)>,
     now: TimestampMs,
 ) -> fmt::Result {
-    let overview = broker.map_or_else(GroupsOverview::default, |broker| broker.groups.overview());
+    let overview = groups.map_or_else(GroupsOverview::default, |(groups, ..)| groups.overview());
     let mut states = page.family(&GROUPS)?;
     for state in STATES {
         let count = overview.states.get(state).copied().unwrap_or_default();
         states.gauge(&[Value::Text(state)], count)?;
     }
     let mut rebalances = page.family(&REBALANCES)?;
-    for (cause, count) in broker.iter().flat_map(|broker| broker.rebalances.all()) {
+    for (cause, count) in groups.iter().flat_map(|(_, rebalances, _)| rebalances.all()) {
         rebalances.counter(&[Value::Text(cause)], count)?;
     }
     let mut committed = page.family(&COMMITTED)?;
@@ -47,7 +48,7 @@ pub(super) fn write_metrics(
     }
     let mut lags = page.family(&GROUP_LAG_SECONDS)?;
     for offset in &overview.committed {
-        if let Some(lag_ms) = broker.and_then(|broker| broker.lag_times.lag_ms(offset, now)) {
+        if let Some(lag_ms) = groups.and_then(|(.., times)| times.lag_ms(offset, now)) {
             lags.gauge(&labels(offset), lag_ms as f64 / 1e3)?;
         }
     }

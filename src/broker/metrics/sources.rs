@@ -83,7 +83,8 @@ impl Sources {
         requests::write_metrics(page, self.net.requests())?;
         requests::write_throttling(page, self.limits.as_deref())?;
         requests::write_audit(page, self.audit.as_deref())?;
-        groups::write_metrics(page, broker, self.clock.wall())?;
+        let of_groups = broker.map(|it| (&*it.groups, &*it.rebalances, &*it.lag_times));
+        groups::write_metrics(page, of_groups, self.clock.wall())?;
         shares::write_metrics(page, broker.map(|it| (&it.shares, &*it.groups)), &image)?;
         transactions::write_metrics(page, broker.map(|it| &*it.transactions), self.clock.wall())?;
         mirrors::write_metrics(page, broker.map(|it| &*it.mirror_fetcher))?;

@@ -13,6 +13,7 @@ use super::world::{Node, topic_id};
 use ottla_handlers::guards::{Guarded, Right, Verdict};
 use ottla_net::client::Connection;
 use ottla_protocol::messages::*;
+use ottla_protocol::own::offset_lookups::OffsetLookup;
 use ottla_record::BatchBuilder;
 use ottla_security::acl::Operation::{self, Create, Delete, Describe, Read, Write};
 use ottla_security::acl::ResourceType::{self, Group, Topic, TransactionalId};
@@ -170,6 +171,34 @@ async fn neither_a_cursor_nor_a_regular_expression_shows_a_topic_without_describ
     };
     let assigned = eve.call(&join).await.unwrap().assignment.unwrap().topic_partitions;
     assert_eq!(assigned.iter().map(|it| it.topic_id).collect::<Vec<_>>(), [id]);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn offsets_are_looked_up_only_in_topics_that_may_be_described() {
+    let (node, eve, _) = node_with_eve().await;
+    let topic = |name: &str| list_offsets::ListOffsetsTopic {
+        name: name.into(),
+        partitions: vec![list_offsets::ListOffsetsPartition {
+            timestamp: -1,
+            ..Default::default()
+        }],
+    };
+    let lookups = Vec::from(["t", "u"].map(|it| OffsetLookup {
+        topic: it.into(),
+        partition: 0,
+        values: vec![0],
+    }));
+    for topics in [vec![topic("t"), topic("u")], vec![topic("t")]] {
+        let request = list_offsets::ListOffsetsRequest {
+            replica_id: -1,
+            topics,
+            lookups: lookups.clone(),
+            ..Default::default()
+        };
+        let answered = eve.call(&request).await.unwrap().lookups;
+        assert_eq!(answered.iter().map(|it| &*it.topic).collect::<Vec<_>>(), ["t"]);
+    }
     node.stop().await;
 }
 

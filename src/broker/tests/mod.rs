@@ -19,7 +19,7 @@
 //!   them in every version; `successes`: the requests that succeed only after others; `share_requests`,
 //!   `share_successes`: both for share groups; `streams_requests`: both for streams groups
 //! - `schemas`: when the registry acknowledges a change
-//! - `searching`: a search finds the same, wherever it is interrupted
+//! - `searching`: a search finds the same, wherever it is interrupted; `offset_lookups`: what lies at given offsets
 //! - `share_fetches`: share sessions, long polls and dead letters
 //! - `share_sleepers`: delays, back-off and the order of keys; `sleeper_queue`: their node and its members
 //! - `share_start`: where a new share group begins
@@ -45,6 +45,7 @@ mod large;
 mod limits;
 mod mirror_fetcher;
 mod mirrors;
+mod offset_lookups;
 mod producer_ids;
 mod remote_metadata;
 mod remote_start;

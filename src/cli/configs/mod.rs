@@ -138,7 +138,7 @@ async fn describe(
                 out,
                 "The {} '{}' doesn't exist and doesn't have dynamic config.",
                 singular(resource.resource_type),
-                resource.name
+                printable(&resource.name)
             )?;
             out.flush()?;
             eprintln!("{}", who_exists(resource.resource_type));
@@ -262,7 +262,7 @@ fn print<'a>(
         let kind = singular(resource.resource_type);
         writeln!(out, "{which} configs for {kind} {} are:", printable(&resource.name))?;
     }
-    let shown = |value: &Option<String>| value.clone().unwrap_or_else(|| "null".to_owned());
+    let shown = |value: &Option<String>| printable(value.as_deref().unwrap_or("null")).into_owned();
     for config in configs {
         let synonyms: Vec<String> = config
             .synonyms

@@ -1,5 +1,6 @@
 //! Prints records to stdout, by the flags that both console consumers have.
 
+use std::collections::BTreeMap;
 use std::io::{self, BufWriter, Stdout, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,9 +12,13 @@ use crate::output;
 use crate::schemas::codec::{Decoder, JsonEncoding};
 use ottla_client::Cluster;
 use ottla_client::consumed::ConsumedRecord;
+use ottla_client::offset_lookups::{Position, Withheld};
 use ottla_client::options::ConsumerOptions;
 use ottla_client::properties::Properties;
+use ottla_schema::Notation;
 use ottla_types::TopicPartition;
+
+const OUTCOMES_AHEAD: i64 = 500;
 
 /// How records are printed.
 #[derive(Debug, Clone, Args)]
@@ -39,9 +44,9 @@ pub(crate) struct FormatterArgs {
     /// What values are; as --key-deserializer
     #[arg(long, value_name = "CLASS")]
     value_deserializer: Option<String>,
-    /// How keys and values with a schema are printed
-    #[arg(long, value_name = "ENCODING", default_value = "standard")]
-    json_encoding: JsonEncoding,
+    /// How keys and values with a schema are printed (default: standard, with the escapes that console-producer needs to read it back)
+    #[arg(long, value_name = "ENCODING")]
+    json_encoding: Option<JsonEncoding>,
 }
 
 impl FormatterArgs {
@@ -64,11 +69,12 @@ impl FormatterArgs {
 
 pub(crate) struct Printer {
     formatter: Formatter,
-    encoding: JsonEncoding,
+    notation: Notation,
     decoder: Option<Decoder>,
     marks_transactions: bool,
     /// Tells the outcomes of transactions, if they are marked.
     leaders: Option<Arc<Cluster>>,
+    outcomes: BTreeMap<Position, Option<Withheld>>,
     out: BufWriter<Stdout>,
 }
 
@@ -81,10 +87,11 @@ impl Printer {
         }
         Ok(Self {
             formatter,
-            encoding: args.json_encoding,
+            notation: args.json_encoding.map_or(Notation::Either, Notation::from),
             decoder: None,
             marks_transactions: properties.is_true("print.transaction", false),
             leaders: None,
+            outcomes: BTreeMap::new(),
             out: BufWriter::with_capacity(64 * 1024, output::raw_stdout()),
         })
     }
@@ -95,7 +102,7 @@ impl Printer {
         let decoder = self
             .formatter
             .decodes()
-            .then(|| Decoder::new(Arc::clone(cluster), reading, self.encoding.into()));
+            .then(|| Decoder::new(Arc::clone(cluster), reading, self.notation));
         let leaders = self.marks_transactions.then(|| Arc::clone(cluster));
         Ok(Self { decoder, leaders, ..self })
     }
@@ -110,17 +117,7 @@ impl Printer {
             Some(decoder) => decoder.decode(record).await?,
             None => record,
         };
-        let position = || {
-            (
-                TopicPartition { topic: record.topic.clone(), partition: record.partition },
-                record.offset,
-            )
-        };
-        let withheld = match &self.leaders {
-            Some(leaders) => leaders.withheld([position()]).await?.into_values().next(),
-            None => None,
-        };
-        let printed = match withheld {
+        let printed = match self.withheld(&record).await? {
             None => self.formatter.print(&mut self.out, &record, delivery_count),
             Some(withheld) => {
                 let mut line = format!("Transaction:{}\t", withheld.name()).into_bytes();
@@ -139,6 +136,17 @@ impl Printer {
                 )))
             }
         }
+    }
+
+    /// Asks for the next records too: a request for each would be slow.
+    async fn withheld(&mut self, record: &ConsumedRecord) -> anyhow::Result<Option<Withheld>> {
+        let Some(leaders) = &self.leaders else { return Ok(None) };
+        let partition = TopicPartition { topic: record.topic.clone(), partition: record.partition };
+        let position = |ahead| (partition.clone(), record.offset.plus(ahead));
+        if !self.outcomes.contains_key(&position(0)) {
+            self.outcomes = leaders.withheld((0..OUTCOMES_AHEAD).map(position)).await?;
+        }
+        Ok(self.outcomes.remove(&position(0)).flatten())
     }
 
     pub(crate) fn flush(&mut self) -> io::Result<()> {

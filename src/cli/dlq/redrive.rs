@@ -17,7 +17,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::dlq::selection::{FilterArgs, Letters, warn_of_unsearched};
 use crate::dlq::text::{self, brief};
 use crate::output;
-use ottla_client::dead_letters::letter::{Content, Edit, LetterId, Obstacle};
+use ottla_client::dead_letters::letter::{Content, Edit, LetterId, Obstacle, Typed};
 use ottla_client::dead_letters::redrive::{
     DEFAULT_MAX_REDRIVES, DEFAULT_RATE, Progress, Redrive, Watcher,
 };
@@ -124,13 +124,11 @@ pub(super) async fn run(
     if args.letter.is_none() && (edit.key.is_some() || edit.value.is_some()) {
         anyhow::bail!("a key or a value is for one dead letter: name it with --dead-letter");
     }
-    let is_edited = edit.key.is_some() || edit.value.is_some();
+    let typed = Typed { key: edit.key.is_some(), value: edit.value.is_some() };
     let redrive = Redrive { edit, rate, max_redrives, executes: args.execute };
     let mut scan =
         letters.scan(args.letter.map_or(Extent::all(), Extent::One), &args.filter).await?;
-    if is_edited {
-        scan.encode_edits(letters.schemas().await?);
-    }
+    scan.encode_edits(letters.schemas().await?, typed);
     if args.trust_source {
         scan.trust_sources();
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use anyhow::{Context, bail};
 use clap::Args;
 
+use crate::schemas::codec::registry;
 use crate::search_args::SearchArgs;
 use ottla_client::Cluster;
 use ottla_client::dead_letters::scan::{Extent, Scan, Selection};
@@ -12,9 +13,8 @@ use ottla_client::options::ConsumerOptions;
 use ottla_node::schemas::search_decoded_by;
 use ottla_record::Search;
 use ottla_schema::reader::Reader;
-use ottla_schema::registry::Registry;
 use ottla_types::text::shell_option;
-use ottla_types::{ErrorCode, TimestampMs, TopicName};
+use ottla_types::{TimestampMs, TopicName};
 
 /// Whose letters are meant.
 #[derive(Debug, Clone, Args)]
@@ -106,15 +106,8 @@ impl Letters {
         Ok(scan)
     }
 
-    /// Reads the schemas. Without the right to do that there are none.
     pub async fn schemas(&self) -> anyhow::Result<Reader> {
-        let registry = match self.cluster.schemas(&self.reading).await {
-            Err(failure) if failure.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
-                Registry::default()
-            }
-            registry => registry.context("cannot read the schemas")?,
-        };
-        Ok(Reader::new(Arc::new(registry)))
+        Ok(Reader::new(registry(&self.cluster, &self.reading).await?))
     }
 
     async fn search(&self, filter: &FilterArgs) -> anyhow::Result<Option<Search>> {

@@ -17,10 +17,23 @@ use ottla_schema::framing::{self, KEY_HEADER, VALUE_HEADER};
 use ottla_schema::reader::Reader;
 use ottla_schema::registry::{Change, ChangeResponse, Registry, Version};
 use ottla_schema::{Notation, Parsed};
-use ottla_types::Monotonic;
+use ottla_types::{ErrorCode, Monotonic};
 
 /// The shortest time between two looks for new schemas.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
+
+/// Reads the registry. Without the right to do that it is empty.
+pub(crate) async fn registry(
+    cluster: &Cluster,
+    reading: &ConsumerOptions,
+) -> anyhow::Result<Arc<Registry>> {
+    match cluster.schemas(reading).await {
+        Err(failure) if failure.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
+            Ok(Arc::default())
+        }
+        registry => Ok(Arc::new(registry.context("cannot read the schemas")?)),
+    }
+}
 
 /// How JSON stands for the values of records with schemas.
 #[derive(Debug, Clone, Copy, ValueEnum)]

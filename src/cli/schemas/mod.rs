@@ -8,7 +8,7 @@ mod comparison;
 pub(crate) mod file;
 
 use std::fmt::Write as _;
-use std::io::Write as _;
+use std::io::Write;
 use std::process::ExitCode;
 
 use anyhow::{Context, anyhow, bail};
@@ -122,6 +122,12 @@ pub(super) async fn run(args: SchemasArgs) -> anyhow::Result<ExitCode> {
         registry.context("cannot read the topic _schemas")
     };
     let mut code = ExitCode::SUCCESS;
+    // A schema may be saved, and registered again.
+    let mut out: Box<dyn Write> = if matches!(args.action, Action::Show { .. }) {
+        output::data_stdout()
+    } else {
+        Box::new(output::stdout())
+    };
     let text = match args.action {
         Action::List { deleted, json } => list(&registry().await?, deleted, json),
         Action::Show { subject, version, id, json } => {
@@ -168,7 +174,7 @@ pub(super) async fn run(args: SchemasArgs) -> anyhow::Result<ExitCode> {
             deleted(&decide(&cluster, &change).await?)
         }
     };
-    output::stdout().write_all(text.as_bytes())?;
+    out.write_all(text.as_bytes())?;
     Ok(code)
 }
 

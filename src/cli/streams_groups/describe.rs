@@ -44,7 +44,7 @@ pub(super) async fn run(
                     View::Members | View::State => {}
                 }
                 values.push(value);
-                true
+                view != View::Topology || group.processors.is_some()
             }
             Ok(group) => print(cluster, &group, view, is_verbose).await?,
             Err(failure) => {

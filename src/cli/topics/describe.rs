@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use ottla_client::description::{ConfigEntry, PartitionDescription, TopicDescription};
 use ottla_client::reassignments::Reassignment;
+use ottla_types::text::printable;
 use ottla_types::{NodeId, TopicId, TopicPartition};
 
 /// What else is known of the cluster.
@@ -149,7 +150,9 @@ fn print_topic_line(
     let replication_factor = around.replication_factor(topic);
     let configs: Vec<String> = set
         .iter()
-        .map(|entry| format!("{}={}", entry.name, entry.value.as_deref().unwrap_or("null")))
+        .map(|entry| {
+            format!("{}={}", entry.name, printable(entry.value.as_deref().unwrap_or("null")))
+        })
         .collect();
     writeln!(
         out,

@@ -244,18 +244,27 @@ impl Letter {
         mut content: Content,
         topic: &TopicName,
         schemas: &mut Reader,
+        typed: Typed,
     ) -> Result<Content, Obstacle> {
         let original = self.content.as_ref().ok();
-        for (part, field, before, header) in [
-            ("key", &mut content.key, original.and_then(|it| it.key.as_deref()), KEY_HEADER),
+        for (part, is_typed, field, before, header) in [
+            (
+                "key",
+                typed.key,
+                &mut content.key,
+                original.and_then(|it| it.key.as_deref()),
+                KEY_HEADER,
+            ),
             (
                 "value",
+                typed.value,
                 &mut content.value,
                 original.and_then(|it| it.value.as_deref()),
                 VALUE_HEADER,
             ),
         ] {
-            let Some(text) = field.as_deref().filter(|text| Some(*text) != before) else {
+            let Some(text) = field.as_deref().filter(|text| is_typed && Some(*text) != before)
+            else {
                 continue;
             };
             let header = Header::last_value(&content.headers, header).map(|value| &**value);
@@ -266,6 +275,13 @@ impl Letter {
         }
         Ok(content)
     }
+}
+
+/// The parts of an edit that a person has typed. The others are bytes to send as they are.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Typed {
+    pub key: bool,
+    pub value: bool,
 }
 
 /// Changes of a record before it is sent back. What is not named stays.

@@ -150,7 +150,9 @@ impl Run<'_> {
         let Redrive { edit, max_redrives, .. } = self.redrive;
         let content = checked.and_then(|_| letter.outgoing(edit, max_redrives.get()));
         let content = content.and_then(|content| match &mut self.scan.schemas {
-            Some(schemas) => letter.encoded(content, &origin.source.topic, schemas),
+            Some((schemas, typed)) => {
+                letter.encoded(content, &origin.source.topic, schemas, *typed)
+            }
             None => Ok(content),
         });
         if content.is_ok()

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::cluster::Cluster;
 use crate::copying::page;
 use crate::dead_letters::ledger::{Block, Ledger};
-use crate::dead_letters::letter::{Letter, LetterId};
+use crate::dead_letters::letter::{Letter, LetterId, Typed};
 use crate::dead_letters::sources::{Permit, Sources};
 use crate::error::ClientFailure;
 use crate::log_offsets::LogPoint;
@@ -106,8 +106,7 @@ pub struct Scan {
     pub(super) ledger: Ledger,
     pub(super) sources: Sources,
     pub(super) selection: Selection,
-    /// Encodes edits.
-    pub(super) schemas: Option<Reader>,
+    pub(super) schemas: Option<(Reader, Typed)>,
     options: ConsumerOptions,
     /// What is not read yet. No span is empty.
     spans: VecDeque<(PartitionId, Range<Offset>)>,
@@ -166,8 +165,8 @@ impl Scan {
     }
 
     /// Has a redrive encode the JSON of an edit, where consumers expect a schema.
-    pub fn encode_edits(&mut self, schemas: Reader) {
-        self.schemas = Some(schemas);
+    pub fn encode_edits(&mut self, schemas: Reader, typed: Typed) {
+        self.schemas = Some((schemas, typed));
     }
 
     /// Takes the user's word that no source was deleted and created again since its

@@ -11,16 +11,34 @@ use serde::Deserialize;
 use ottla_record::Header;
 use ottla_types::text;
 
+/// The columns of an export as CSV.
+pub const COLUMNS: [&str; 11] = [
+    "partition",
+    "offset",
+    "timestamp",
+    "key",
+    "key_is",
+    "value",
+    "value_is",
+    "headers",
+    "transaction",
+    "key_decoded",
+    "value_decoded",
+];
+
 /// A record of the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Row {
     pub line: u64,
     pub partition: Option<i32>,
     pub offset: Option<i64>,
-    pub timestamp_ms: Option<i64>,
+    /// An error counts only if the timestamp is kept.
+    pub timestamp_ms: Result<Option<i64>, String>,
     pub key: Option<Bytes>,
     pub value: Option<Bytes>,
     pub headers: Vec<Header>,
+    /// The readable JSON that the file has beside the key and the value.
+    pub decoded: [Option<String>; 2],
     /// True if its transaction was aborted or open.
     pub is_withheld: bool,
 }
@@ -35,7 +53,8 @@ pub(super) fn read(file: &[u8], take: impl FnMut(Row) -> Result<(), String>) -> 
     };
     match text.trim_start().chars().next() {
         None => Err("it is empty".to_owned()),
-        Some('{' | '[') => json_lines(&text, take),
+        Some('{') => json_lines(&text, take),
+        Some('[') => Err("line 1: it is one list, and an export has a record on each line: jq -c '.[]' converts it".to_owned()),
         Some(_) => table(&text, take),
     }
 }
@@ -61,6 +80,13 @@ struct Data {
     text: Option<String>,
     base64: Option<String>,
     truncated_from_bytes: Option<u64>,
+    decoded: Option<Decoded>,
+}
+
+#[derive(Deserialize)]
+struct Decoded {
+    json: String,
+    readable: Option<String>,
 }
 
 fn bytes(data: Option<Data>) -> Result<Option<Bytes>, String> {
@@ -91,15 +117,18 @@ fn json_lines(text: &str, mut take: impl FnMut(Row) -> Result<(), String>) -> Re
     let lines = text.lines().map(|line| line.trim_start_matches('\u{feff}').trim());
     for (number, line) in (1..).zip(lines).filter(|(_, line)| !line.is_empty()) {
         let mut read = || {
-            let line: Line = serde_json::from_str(line).map_err(|error| {
+            let mut line: Line = serde_json::from_str(line).map_err(|error| {
                 let reason = error.to_string().replace(" at line 1 ", " at ");
                 format!("{reason}; an export has one record on each line, like {{\"value\": {{\"text\": \"a\"}}}}")
             })?;
+            let decoded = [&mut line.key, &mut line.value]
+                .map(|data| data.as_mut()?.decoded.take().map(|it| it.readable.unwrap_or(it.json)));
             take(Row {
+                decoded,
                 line: number,
                 partition: line.partition,
                 offset: line.offset,
-                timestamp_ms: line.timestamp_ms,
+                timestamp_ms: Ok(line.timestamp_ms),
                 key: bytes(line.key)?,
                 value: bytes(line.value)?,
                 headers: headers(line.headers)?,
@@ -135,14 +164,29 @@ fn table(text: &str, mut take: impl FnMut(Row) -> Result<(), String>) -> Result<
                 let cell = |name: &str| names.iter().position(|it| it == name).map(|at| &cells[at]);
                 row(number, cell).and_then(&mut take)
             }
-            None => match names.insert(cells.iter().map(|name| name.trim().to_lowercase()).collect()) {
-                names if names.iter().any(|name| name == "value") => Ok(()),
-                _ => Err("it is no export: that is JSON lines, or CSV whose heading has the column 'value'".to_owned()),
-            },
+            // Excel's line that names the separator.
+            None if cells[0].starts_with("sep=") => Ok(()),
+            None => check_heading(
+                names.insert(cells.iter().map(|name| name.trim().to_lowercase()).collect()),
+            ),
         };
         outcome.map_err(|fault| format!("line {number}: {fault}"))?;
     }
     Ok(())
+}
+
+/// A misspelt column must not pass for a missing one: without `value_is`, base64 would be taken for text.
+fn check_heading(names: &[String]) -> Result<(), String> {
+    if !names.iter().any(|name| name == "value") {
+        return Err(
+            "it is no export: that is JSON lines, or CSV whose heading has the column 'value'"
+                .to_owned(),
+        );
+    }
+    match names.iter().find(|name| !name.is_empty() && !COLUMNS.contains(&name.as_str())) {
+        Some(name) => Err(format!("an export has no column '{name}', only {}", COLUMNS.join(", "))),
+        None => Ok(()),
+    }
 }
 
 fn row<'a>(line: u64, cell: impl Fn(&str) -> Option<&'a str>) -> Result<Row, String> {
@@ -176,12 +220,13 @@ fn row<'a>(line: u64, cell: impl Fn(&str) -> Option<&'a str>) -> Result<Row, Str
             .map_err(|_| unfit("offset", "a number"))?,
         timestamp_ms: timestamp
             .transpose()
-            .map_err(|_| unfit("timestamp", "like 2027-01-31T12:00:00.000Z"))?,
+            .map_err(|_| unfit("timestamp", "like 2027-01-31T12:00:00.000Z")),
         key: data("key")?,
         value: data("value")?,
         headers: headers(
             pairs.map_err(|error| format!("the headers: {error}"))?.unwrap_or_default(),
         )?,
+        decoded: ["key_decoded", "value_decoded"].map(|name| given(name).map(str::to_owned)),
         is_withheld: given("transaction").is_some(),
     })
 }
@@ -206,7 +251,8 @@ mod tests {
             line: 0,
             partition: Some(3),
             offset: Some(42),
-            timestamp_ms: Some(1_000_000_000_123),
+            timestamp_ms: Ok(Some(1_000_000_000_123)),
+            decoded: [None, None],
             key: Some("=grün".into()),
             value: Some([0xff, 0][..].into()),
             headers: vec![Header { key: "a".into(), value: None }],
@@ -251,10 +297,10 @@ mod tests {
                 "line 1: it has only the beginning",
             ),
             ("[\n{\"value\":null}]", "line 1: "),
+            ("sep=;\nvalue;value is\na;text", "line 2: an export has no column 'value is'"),
             ("a,b\n1,2", "line 1: it is no export"),
             ("key,value\r\n\"a\r\nb\",c\r\n\r\nd,e,f\r\n", "line 5: it has 3 cells"),
             ("value,value_is\nnew,null", "line 2: value_is must be"),
-            ("value,timestamp\na,31.01.2027", "line 2: the timestamp '31.01.2027'"),
         ] {
             let error = rows(file.as_bytes()).unwrap_err();
             assert!(error.starts_with(expected), "{file}: {error}");

@@ -1,7 +1,11 @@
 //! Writes the records of an export to a topic. The whole file is checked before the first one is sent.
+//!
+//! - `file`: reads the formats; `rules`: what the topic demands
 
 mod file;
+mod rules;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -10,8 +14,9 @@ use crate::cluster::Cluster;
 use crate::error::ClientFailure;
 use crate::options::{Acks, ProducerOptions};
 use crate::producer::{Delivery, Producer, ProducerRecord};
-use ottla_types::text::count;
+pub use file::COLUMNS;
 use ottla_types::{PartitionId, TimestampMs, TopicName};
+pub use rules::TopicRules;
 
 /// The topic decides how large a record may be.
 const MAX_RECORD_BYTES: usize = 128 << 20;
@@ -19,8 +24,6 @@ const MAX_RECORD_BYTES: usize = 128 << 20;
 /// How a file is imported.
 #[derive(Debug, Clone, Copy)]
 pub struct ImportOptions {
-    /// The number of the topic's partitions.
-    pub partitions: usize,
     /// True to choose partitions as a producer would. Otherwise records keep theirs.
     pub is_by_key: bool,
     /// True to give records the time of now. Otherwise they keep theirs.
@@ -35,6 +38,8 @@ pub struct Import {
     records: Vec<ProducerRecord>,
     /// The records of aborted and open transactions, which are left out.
     pub skipped: usize,
+    /// What the user should know before or after the import.
+    pub warning: Option<String>,
 }
 
 /// An import that ended early.
@@ -48,69 +53,43 @@ pub struct Incomplete {
 }
 
 impl Import {
-    /// Reads and checks a file. An error names the line.
-    pub fn read(file: &[u8], options: ImportOptions) -> Result<Import, String> {
+    /// Reads a file, and checks it against the rules of its topic. An error names the line.
+    pub fn read(
+        file: &[u8],
+        options: ImportOptions,
+        mut rules: TopicRules,
+    ) -> Result<Import, String> {
         let (mut rows, mut skipped) = (Vec::new(), 0);
-        file::read(file, |mut row| {
-            let exists =
-                |index: i32| usize::try_from(index).is_ok_and(|it| it < options.partitions);
+        file::read(file, |row| {
             if row.is_withheld {
                 skipped += 1;
-            } else if let Some(index) =
-                row.partition.filter(|it| !options.is_by_key && !exists(*it))
-            {
-                return Err(format!(
-                    "the topic has no partition {index}; add partitions, or import by key"
-                ));
-            } else if rows.len() == options.max_records {
+                return Ok(());
+            }
+            if rows.len() == options.max_records {
                 return Err(format!(
                     "there are more than {} records; 'ottla import' takes any number",
                     rows.len()
                 ));
-            } else {
-                row.timestamp_ms.take_if(|ms| *ms < 0 || options.has_new_timestamps);
-                rows.push(row);
             }
+            let time = row.timestamp_ms.clone().ok().flatten();
+            let kept = if options.has_new_timestamps { None } else { row.timestamp_ms? };
+            let record = ProducerRecord {
+                partition: row.partition.filter(|_| !options.is_by_key).map(PartitionId),
+                timestamp: kept.filter(|ms| *ms >= 0).map(TimestampMs),
+                key: row.key,
+                value: row.value,
+                headers: row.headers,
+                token: row.line,
+            };
+            rules.check(&record, &row.decoded)?;
+            rows.push(Placed { partition: row.partition, offset: row.offset, time, record });
             Ok(())
         })?;
-        // By default an export has the newest first. Rows that were added by hand go last.
-        rows.sort_by_key(|row| (row.offset.is_none(), row.offset));
-        let records = rows.into_iter().map(|row| ProducerRecord {
-            partition: row.partition.filter(|_| !options.is_by_key).map(PartitionId),
-            timestamp: row.timestamp_ms.map(TimestampMs),
-            key: row.key,
-            value: row.value,
-            headers: row.headers,
-            token: row.line,
-        });
-        Ok(Import { records: records.collect(), skipped })
+        Ok(Import { records: in_order(rows), skipped, warning: rules.warning() })
     }
 
     pub fn record_count(&self) -> usize {
         self.records.len()
-    }
-
-    /// Says so if records are older than the topic's retention. Nothing is said without the right to read its config.
-    pub async fn retention_warning(&self, cluster: &Cluster, topic: &TopicName) -> Option<String> {
-        let configs = cluster
-            .describe_topic_configs(std::slice::from_ref(topic))
-            .await
-            .ok()?
-            .into_values()
-            .next()?;
-        let config = |name: &str| configs.iter().find(|entry| entry.name == name)?.value.as_deref();
-        let retention_ms: i64 = config("retention.ms")?.parse().ok().filter(|ms| *ms >= 0)?;
-        let oldest_kept = TimestampMs(cluster.clock().wall().0.saturating_sub(retention_ms));
-        let expired = self
-            .records
-            .iter()
-            .filter(|it| it.timestamp.is_some_and(|at| at < oldest_kept))
-            .count();
-        let is_deleted = config("cleanup.policy")?.contains("delete")
-            && config("message.timestamp.type")? == "CreateTime";
-        (expired > 0 && is_deleted).then(|| {
-            format!("retention may soon delete {}, by their timestamps: raise retention.ms, or import with new timestamps", count(expired, "record"))
-        })
     }
 
     /// Writes the records with acks=all. It stops soon after one has failed.
@@ -153,35 +132,110 @@ impl Import {
     }
 }
 
+/// A record with its place in the topic that it was exported from.
+struct Placed {
+    partition: Option<i32>,
+    offset: Option<i64>,
+    time: Option<i64>,
+    record: ProducerRecord,
+}
+
+/// By default an export has the newest first. Each partition gets the order of its offsets, and partitions are merged
+/// by time: a key may have moved between them. Rows that were added by hand go last.
+fn in_order(mut rows: Vec<Placed>) -> Vec<ProducerRecord> {
+    rows.sort_by_key(|row| row.offset);
+    let mut latest = BTreeMap::new();
+    for row in &mut rows {
+        let latest = latest.entry((row.partition, row.offset.is_some())).or_insert(None);
+        *latest = row.time.max(*latest);
+        row.time = latest.filter(|_| row.offset.is_some());
+    }
+    rows.sort_by_key(|row| (row.offset.is_none(), row.time));
+    rows.into_iter().map(|row| row.record).collect()
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
+    use ottla_schema::registry::{Change, NewSchema, Registry};
+
+    const KEEP: ImportOptions =
+        ImportOptions { is_by_key: false, has_new_timestamps: false, max_records: 4 };
+
+    fn read(
+        file: &str,
+        options: ImportOptions,
+        configs: &[(&str, &str)],
+    ) -> Result<Import, String> {
+        let mut registry = Registry::default();
+        let schema = NewSchema { schema: Some(r#""long""#.to_owned()), ..NewSchema::default() };
+        let change =
+            Change::Register { subject: "s".to_owned(), schema, normalize: false, force: false };
+        for record in registry.decide(change).unwrap().records {
+            registry.apply(&record).unwrap();
+        }
+        let config = |name: &str| configs.iter().find(|it| it.0 == name).map(|it| it.1);
+        Import::read(
+            file.as_bytes(),
+            options,
+            TopicRules::new(2, config, Arc::new(registry), TimestampMs(10_000), false),
+        )
+    }
 
     #[test]
-    fn records_go_in_the_order_of_their_offsets_without_aborted_ones() {
-        let file =
-            b"partition,offset,value,transaction\n,,by hand,\n1,7,b,\n1,6,x,aborted\n1,5,a,\n";
-        let options = ImportOptions {
-            partitions: 2,
-            is_by_key: false,
-            has_new_timestamps: false,
-            max_records: 3,
-        };
-        let import = Import::read(file, options).unwrap();
+    fn records_keep_the_order_of_their_offsets_and_of_time_without_aborted_ones() {
+        let at = |second| format!("1970-01-01T00:00:0{second}Z");
+        let file = format!(
+            "partition,offset,timestamp,value,transaction\n,,,by hand,\n1,1,{},c,\n1,0,{},b,\n0,901,,x,aborted\n0,900,{},a,\n",
+            at(1),
+            at(3),
+            at(2)
+        );
+        let import = read(&file, KEEP, &[]).unwrap();
         let sent: Vec<_> =
             import.records.iter().map(|it| (it.token, it.partition.map(|it| it.0))).collect();
-        assert_eq!((sent, import.skipped), (vec![(5, Some(1)), (3, Some(1)), (2, None)], 1));
-        let narrow = ImportOptions { partitions: 1, ..options };
-        assert!(
-            Import::read(file, narrow)
-                .unwrap_err()
-                .starts_with("line 3: the topic has no partition 1")
-        );
         assert_eq!(
-            Import::read(file, ImportOptions { is_by_key: true, ..narrow }).unwrap().record_count(),
-            3
+            (sent, import.skipped),
+            (vec![(6, Some(0)), (4, Some(1)), (3, Some(1)), (2, None)], 1)
         );
-        assert!(Import::read(file, ImportOptions { max_records: 2, ..options }).is_err());
+        assert!(read(&file, ImportOptions { max_records: 3, ..KEEP }, &[]).is_err());
+        let warning = read(&file, KEEP, &[("retention.ms", "7500"), ("cleanup.policy", "delete")])
+            .unwrap()
+            .warning;
+        assert!(warning.unwrap().contains("soon delete 2 records"));
+    }
+
+    #[test]
+    fn record_that_the_topic_would_refuse_or_misread_is_found_before_any_is_written() {
+        let anew = ImportOptions { is_by_key: true, has_new_timestamps: true, ..KEEP };
+        for (file, config, expected, is_fine_anew) in [
+            ("partition,value\n2,a", ("", ""), "the topic has no partition 2", true),
+            ("timestamp,value\n31.01.2027,a", ("", ""), "the timestamp '31.01.2027'", true),
+            (
+                "timestamp,value\n2027-01-31T00:00:00Z,a",
+                ("message.timestamp.after.max.ms", "1"),
+                "its timestamp",
+                true,
+            ),
+            ("value\na", ("cleanup.policy", "compact"), "it has no key", false),
+            ("value\nabc", ("max.message.bytes", "62"), "it is larger", false),
+            (
+                "value,value_is,value_decoded\nAAAAAAFU,base64,43",
+                ("", ""),
+                "its decoded value",
+                false,
+            ),
+        ] {
+            let error = read(file, KEEP, &[config]).unwrap_err();
+            assert!(error.starts_with(&format!("line 2: {expected}")), "{error}");
+            assert_eq!(read(file, anew, &[config]).is_ok(), is_fine_anew, "{file}");
+        }
+        assert_eq!(
+            read("value,value_is,value_decoded\nAAAAAAFU,base64,42", KEEP, &[]).unwrap().warning,
+            None
+        );
+        let foreign = read("value,value_is,value_decoded\nAAAAAAlU,base64,42", KEEP, &[]).unwrap();
+        assert!(foreign.warning.unwrap().contains("1 record"));
     }
 }

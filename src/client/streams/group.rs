@@ -101,10 +101,7 @@ impl StreamsGroupDescription {
         }
     }
 
-    pub(super) fn as_consumers(
-        &self,
-        exists: impl Fn(&TopicPartition) -> bool,
-    ) -> GroupDescription {
+    pub fn as_consumers(&self, exists: impl Fn(&TopicPartition) -> bool) -> GroupDescription {
         let partitions = |task: &Task| {
             let subtopology = self.topology.subtopologies.get(&task.subtopology);
             let topics = subtopology.into_iter().flat_map(|it| it.read_topics());

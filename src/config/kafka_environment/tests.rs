@@ -105,6 +105,10 @@ fn missing_listeners_and_voters_are_filled_in() {
              controller.quorum.voters=1@localhost:29094",
         ),
         (
+            "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:29092,PLAINTEXT_HOST://localhost:9092",
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT,CONTROLLER:PLAINTEXT",
+        ),
+        (
             "KAFKA_ADVERTISED_HOST_NAME=10.0.0.7\nKAFKA_ADVERTISED_PORT=19092\nKAFKA_BROKER_ID=-1
              KAFKA_CREATE_TOPICS=a:1:1|b:2:1:compact",
             "advertised.listeners=PLAINTEXT://10.0.0.7:19092\nnode.id=1

@@ -117,20 +117,20 @@ impl ListOffsets {
                 fine.map(|it| TopicPartition::new(&*topic.name, it.partition_index))
             });
             let (mut answered, mut lookups) = (BTreeSet::from_iter(answered), Lookups::default());
-            for asked in request.lookups {
+            for lookup in request.lookups {
                 let Some(name) =
-                    answered.take(&TopicPartition::new(&*asked.topic, asked.partition))
+                    answered.take(&TopicPartition::new(&*lookup.topic, lookup.partition))
                 else {
                     continue;
                 };
                 let values = match replicas.partition(&name) {
                     Ok(partition) if request.looks_up_outcomes => {
-                        lookups.outcomes(&partition.log(), &asked.values)
+                        lookups.outcomes(&partition.log(), &lookup.values)
                     }
-                    Ok(partition) => lookups.timestamps(&partition.log(), &asked.values),
-                    Err(_) => vec![LATER; asked.values.len()],
+                    Ok(partition) => lookups.timestamps(&partition.log(), &lookup.values),
+                    Err(_) => vec![LATER; lookup.values.len()],
                 };
-                response.lookups.push(OffsetLookup { values, ..asked });
+                response.lookups.push(OffsetLookup { values, ..lookup });
             }
             response
         };

@@ -140,8 +140,8 @@ fn response(found: Found, is_done: bool, max_bytes: usize) -> SearchRecordsRespo
     SearchRecordsResponse {
         next_offset: found.next_offset.0,
         is_done,
-        first_timestamp: found.timestamps.map_or(-1, |(first, _)| first.0),
-        last_timestamp: found.timestamps.map_or(-1, |(_, last)| last.0),
+        min_timestamp: found.timestamps.map_or(-1, |(min, _)| min.0),
+        max_timestamp: found.timestamps.map_or(-1, |(_, max)| max.0),
         scanned_bytes: number(found.scanned_bytes),
         scanned_records: number(found.scanned_records),
         matches: matches.map(|(record, stamps)| to_match(record, stamps, max_bytes)).collect(),

@@ -7,11 +7,9 @@ use utoipa::ToSchema;
 use crate::error::ApiError;
 use crate::node::Node;
 use crate::rights::UserRights;
-use ottla_protocol::own::SCHEMAS;
 use ottla_schema::Notation;
 use ottla_schema::framing::SchemaId;
 use ottla_schema::reader::Reader;
-use ottla_security::acl::{Operation, ResourceType};
 
 /// The most that is shown of a decoded field that is truncated.
 const BEGINNING_BYTES: usize = 16 << 10;
@@ -89,14 +87,7 @@ impl Typed {
         rights: &UserRights,
         header: Option<&[u8]>,
     ) -> Result<Bytes, ApiError> {
-        // The request may name any id, and an error tells of its schema.
-        if rights
-            .current()?
-            .rights()
-            .is_some_and(|it| it.is_denied(Operation::Read, ResourceType::Topic, SCHEMAS))
-        {
-            rights.require_read(SCHEMAS)?;
-        }
+        rights.refuse_denied_schemas()?;
         let schema = (SchemaId::Id(self.schema_id), self.message.as_deref());
         node.schemas
             .reader()

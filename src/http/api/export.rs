@@ -27,6 +27,7 @@ use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
 use crate::rights::{UserRights, on_topic};
+use ottla_client::import::COLUMNS;
 use ottla_net::requester::Throttles;
 use ottla_protocol::ApiKey;
 use ottla_security::acl::Operation;
@@ -36,19 +37,6 @@ use ottla_types::{ErrorCode, TimestampMs, TopicName};
 const PACE: Duration = Duration::from_secs(2);
 /// Makes spreadsheets read the file as UTF-8.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
-const COLUMNS: [&str; 11] = [
-    "partition",
-    "offset",
-    "timestamp",
-    "key",
-    "key_is",
-    "value",
-    "value_is",
-    "headers",
-    "transaction",
-    "key_decoded",
-    "value_decoded",
-];
 
 /// The selection of messages, and the format of the file.
 #[derive(Debug, Deserialize, IntoParams)]
@@ -272,7 +260,7 @@ async fn found(
 /// because messages would be missing from the file.
 fn matched(event: SearchEvent) -> Result<Option<Message>, ApiError> {
     match event {
-        SearchEvent::Match(message) => Ok(Some(message)),
+        SearchEvent::Match(message) => Ok(Some(*message)),
         SearchEvent::Progress(_) => Ok(None),
         SearchEvent::Done(done) => {
             check_readable(&done.unreadable)?;

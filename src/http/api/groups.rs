@@ -23,6 +23,7 @@ use ottla_client::groups::offsets::Offsets;
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::offset_lookups::Position;
 use ottla_client::{ClientFailure, Cluster};
+use ottla_metadata::Image;
 use ottla_security::acl::Operation;
 use ottla_types::{Offset, TopicPartition};
 
@@ -93,7 +94,7 @@ pub(super) async fn list(
     let mut listed = cluster.list_committing_groups().await?;
     listed.retain(|group| visible.group(&group.group_id));
     let consumers = async {
-        let members = members(&cluster, &listed).await?;
+        let members = members(&cluster, &node.image(), &listed).await?;
         let ids: Vec<String> = listed.iter().map(|group| group.group_id.clone()).collect();
         let lags = tokio::time::timeout(PATIENCE, lags(&cluster, &visible, &ids, &members)).await;
         Ok::<_, ClientFailure>((members, lags.unwrap_or_default()))
@@ -129,6 +130,7 @@ pub(super) async fn list(
 /// The members of each group that can be described.
 async fn members(
     cluster: &Cluster,
+    image: &Image,
     groups: &[ListedGroup],
 ) -> Result<BTreeMap<String, Members>, ClientFailure> {
     let ids = |are_streams: bool| -> Vec<String> {
@@ -136,9 +138,15 @@ async fn members(
             groups.iter().filter(|it| it.group_type.eq_ignore_ascii_case(STREAMS) == are_streams);
         some.map(|it| it.group_id.clone()).collect()
     };
-    let consumers = cluster.describe_groups(&ids(false)).await?.into_values().flatten();
+    let mut all: Vec<_> =
+        cluster.describe_groups(&ids(false)).await?.into_values().flatten().collect();
     let streams = cluster.describe_streams_groups(&ids(true), false).await?.into_values().flatten();
-    let consumers = consumers.map(|group| {
+    all.extend(streams.map(|group| {
+        group.as_consumers(|it| {
+            image.topic(&it.topic).is_some_and(|topic| topic.partition(it.partition).is_some())
+        })
+    }));
+    let members = all.into_iter().map(|group| {
         let count = group.members.len();
         (
             group.group_id,
@@ -148,9 +156,7 @@ async fn members(
             },
         )
     });
-    let streams = streams
-        .map(|it| (it.group_id, Members { count: it.members.len(), assigned: BTreeSet::new() }));
-    Ok(consumers.chain(streams).collect())
+    Ok(members.collect())
 }
 
 async fn lags(

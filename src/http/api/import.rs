@@ -14,7 +14,7 @@ use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
 use crate::rights::{UserRights, on_topic};
-use ottla_client::import::{Import, ImportOptions};
+use ottla_client::import::{Import, ImportOptions, TopicRules};
 use ottla_protocol::ApiKey;
 use ottla_security::acl::Operation;
 use ottla_storage::offload;
@@ -47,7 +47,7 @@ pub(super) struct Imported {
     records: usize,
     /// The records of aborted and open transactions, which are left out.
     skipped: usize,
-    /// Set if the topic's retention will delete records soon, because of their timestamps.
+    /// Set if the topic's retention may delete records soon, or if their schemas are unknown.
     warning: Option<String>,
 }
 
@@ -78,25 +78,26 @@ pub(super) async fn import(
         ),
         _ => ApiError::invalid(rejection.body_text()),
     })?;
+    node.known_topic(&rights, &name)?;
     let options = ImportOptions {
-        partitions: node.partitions(&rights, &name, None)?.len(),
         is_by_key: params.by_key,
         has_new_timestamps: params.new_timestamps,
         max_records: MAX_RECORDS,
     };
     node.within_quota(&rights, ApiKey::Produce).await?;
     let _memory = node.memory.scan(&rights).await?;
-    let read = offload(&*node.schemas.offload(), move || Import::read(&file, options)).await;
+    let (cluster, topic) = (node.client(&rights)?, TopicName::new(&name));
+    // A refusal would tell what a schema makes of the user's bytes.
+    let registry = rights.refuse_denied_schemas().map(|()| node.schemas.view()).unwrap_or_default();
+    let rules = TopicRules::of(&cluster, &topic, &node.writing, registry).await?;
+    let read = offload(&*node.schemas.offload(), move || Import::read(&file, options, rules)).await;
     let read =
         read.map_err(|error| ApiError::kafka(ErrorCode::UnknownServerError, error.to_string()))?;
     let import =
         read.map_err(|fault| ApiError::invalid(format!("nothing was imported: {fault}")))?;
-    let (cluster, topic) = (node.client(&rights)?, TopicName::new(&name));
-    let warning = import.retention_warning(&cluster, &topic).await;
+    let warning = import.warning.clone();
     let imported = Imported { records: import.record_count(), skipped: import.skipped, warning };
     if !params.dry_run {
-        // The client's metadata may be old: a deleted topic may have had the same name.
-        cluster.refresh(Some(std::slice::from_ref(&topic)), false).await?;
         import.write(cluster, &node.writing, &topic).await.map_err(|incomplete| {
             let message = incomplete.to_string();
             ApiError { message, ..incomplete.failure.into() }

@@ -14,6 +14,7 @@ use crate::rights::UserRights;
 use ottla_client::Cluster;
 use ottla_client::consumed::{ConsumedRecord, TimestampKind};
 use ottla_client::dead_letters::letter::Content;
+use ottla_client::offset_lookups::Withheld;
 use ottla_record::Header;
 use ottla_record::delay::{due_of, is_delay_header};
 use ottla_schema::framing::{KEY_HEADER, VALUE_HEADER};
@@ -129,9 +130,10 @@ pub(super) async fn mark_transactions(
 ) -> Result<(), ApiError> {
     let position = |it: &Message| (TopicPartition::new(topic, it.partition), Offset(it.offset));
     let withheld = cluster.withheld(messages.iter().map(position).collect::<Vec<_>>()).await?;
-    if !withheld.is_empty() {
+    if withheld.values().any(Option::is_some) {
         for message in messages {
-            message.transaction = withheld.get(&position(message)).map(|it| it.name());
+            message.transaction =
+                withheld.get(&position(message)).and_then(|it| it.map(Withheld::name));
         }
     }
     Ok(())
@@ -182,6 +184,10 @@ impl Data {
     fn memory_bytes(&self) -> usize {
         let content = self.content().0;
         content.len() + 5 * content.bytes().filter(|byte| *byte < b' ').count()
+    }
+
+    pub fn is_text(&self) -> bool {
+        self.text.is_some()
     }
 
     /// True if this is only the beginning.

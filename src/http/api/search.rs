@@ -17,7 +17,7 @@ use crate::api::content::record_at;
 use crate::api::excerpts::ExcerptFinder;
 use crate::api::message::{MAX_SHOWN_BYTES, Message};
 use crate::api::search_params::{Case, Order, SearchParams, SearchPlace};
-use crate::api::search_slices::{BUDGET_BYTES, Slice, slices};
+use crate::api::search_slices::{BUDGET_BYTES, MAX_LIMIT, Slice, slices};
 use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
@@ -30,7 +30,6 @@ use ottla_security::acl::Operation;
 use ottla_types::{Offset, TimestampMs, TopicName};
 
 const DEFAULT_LIMIT: usize = 100;
-pub(super) const MAX_LIMIT: usize = 1_000;
 
 /// The progress of a search.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, ToSchema)]
@@ -56,7 +55,7 @@ pub(super) struct Done {
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(untagged)]
 pub(super) enum SearchEvent {
-    Match(Message),
+    Match(Box<Message>),
     Progress(Progress),
     Done(Done),
     Failed(Refused),
@@ -109,7 +108,10 @@ pub(super) async fn search(
         async move {
             match event {
                 SearchEvent::Match(found) => {
-                    shown(&node, &user, &topic, &finder, found).await.map(SearchEvent::Match)
+                    match shown(&node, &user, &topic, &finder, *found).await {
+                        Ok(found) => found.map(Box::new).map(SearchEvent::Match),
+                        Err(error) => Some(SearchEvent::Failed(error.body())),
+                    }
                 }
                 other => Some(other),
             }
@@ -118,35 +120,35 @@ pub(super) async fn search(
     respond(&node, rights, events.boxed())
 }
 
-/// Completes a match. Its record is read again if the leader has sent too little of it.
+/// Completes a match. Its record is read again if the leader has sent too little of it. None if that is deleted.
 async fn shown(
     node: &Node,
     rights: &UserRights,
     topic: &TopicName,
     finder: &ExcerptFinder,
     mut found: Message,
-) -> Option<Message> {
+) -> Result<Option<Message>, ApiError> {
     let mut schemas = node.schemas.reader();
     let is_short = found.is_cut()
         && (found.is_stub || found.needs_record(&mut schemas) || !finder.is_match_shown(&found));
     let record = match is_short {
-        // It may have been deleted meanwhile.
-        true => {
-            record_at(node, rights, topic, (found.partition, found.offset)).await.ok().flatten()
-        }
+        true => match record_at(node, rights, topic, (found.partition, found.offset)).await {
+            Err(error) if found.is_stub && error.code != "OFFSET_OUT_OF_RANGE" => {
+                return Err(error);
+            }
+            read => read.ok().flatten(),
+        },
         false => None,
     };
     if found.is_stub {
-        found = Message {
-            transaction: found.transaction,
-            ..Message::of(record.as_ref()?, MAX_SHOWN_BYTES)
-        };
+        let Some(record) = &record else { return Ok(None) };
+        found = Message { transaction: found.transaction, ..Message::of(record, MAX_SHOWN_BYTES) };
     }
     let mut found = found.decoded(&mut schemas, topic.as_str(), record.as_ref());
     if let Some(record) = record.filter(|_| !finder.is_match_shown(&found)) {
         found.excerpt = finder.excerpt_of(&record, &mut schemas).map(Box::new);
     }
-    Some(found.with_delay(node.clock.wall()))
+    Ok(Some(found.with_delay(node.clock.wall())))
 }
 
 /// Starts a search for at most `limit` messages.
@@ -271,7 +273,7 @@ impl Searching {
         let room = self.limit - self.progress.matches;
         for found in slice.matches.into_iter().take(room) {
             self.progress.matches += 1;
-            self.ready.push_back(SearchEvent::Match(found));
+            self.ready.push_back(SearchEvent::Match(Box::new(found)));
         }
         self.progress.scanned_bytes += slice.scanned_bytes;
         self.progress.scanned_records += slice.scanned_records;

@@ -12,7 +12,6 @@ use futures::stream::{BoxStream, FuturesUnordered, unfold};
 
 use crate::api::message::{Data, MAX_SHOWN_BYTES, Message, mark_transactions};
 use crate::api::ranking::Ranking;
-use crate::api::search::MAX_LIMIT;
 use crate::error::ApiError;
 use ottla_client::{ClientFailure, Cluster};
 use ottla_protocol::own::search_records::{
@@ -20,6 +19,8 @@ use ottla_protocol::own::search_records::{
 };
 use ottla_types::Offset;
 
+/// The most matches that are ordered by time.
+pub(super) const MAX_LIMIT: usize = 1_000;
 /// A search for the newest messages works through windows of offsets, from the end. The first
 /// windows are small, so that all partitions together hold hardly more than the wanted number, but
 /// they have at least `LEAST_WINDOW` offsets. Each next window is `WINDOW_GROWTH` times as large,
@@ -47,7 +48,8 @@ struct Part {
     window: Option<i64>,
     /// The most matches in the next response.
     max_matches: usize,
-    /// No record that is left has a timestamp that comes before this one in the results. None: not known.
+    /// The timestamp of the last slice that comes first in the results. The records that are left are taken to come
+    /// later: their timestamps mostly follow their offsets. None: not known.
     frontier: Option<i64>,
 }
 
@@ -85,6 +87,7 @@ pub(super) fn slices(
         ranks: BTreeMap::new(),
         ranking: Ranking::new(is_newest_first, limit),
         scanned_bytes: 0,
+        failure: None,
     };
     unfold(parts, async |mut parts| Some((parts.next().await.transpose()?, parts))).boxed()
 }
@@ -101,10 +104,15 @@ struct Parts {
     ranks: BTreeMap<i32, i64>,
     ranking: Ranking,
     scanned_bytes: u64,
+    /// It is reported after the matches that were held back.
+    failure: Option<ClientFailure>,
 }
 
 impl Parts {
     async fn next(&mut self) -> Result<Option<Slice>, ApiError> {
+        if let Some(failure) = self.failure.take() {
+            return Err(failure.into());
+        }
         while self.under_way.len() < PARTITIONS_AT_ONCE
             && let Some(((rank, partition), part)) = self.waiting.pop_first()
         {
@@ -121,7 +129,8 @@ impl Parts {
             }));
         }
         let Some((partition, looked)) = self.under_way.next().await else { return Ok(None) };
-        let (slice, left) = looked?;
+        let (slice, left) =
+            looked.map_err(|failure| self.failure = Some(failure)).unwrap_or_default();
         self.ranks.remove(&partition);
         if let Some(part) = left {
             let rank = part.frontier.map_or(i64::MIN, |frontier| self.ranking.rank(frontier));
@@ -137,7 +146,7 @@ impl Parts {
                 .values()
                 .chain(first_waiting)
                 .min()
-                .filter(|_| self.scanned_bytes < BUDGET_BYTES);
+                .filter(|_| self.scanned_bytes < BUDGET_BYTES && self.failure.is_none());
             matches = self.ranking.release(frontier.copied().unwrap_or(i64::MAX));
         }
         mark_transactions(&self.cluster, &self.request.topic, &mut matches).await?;
@@ -157,9 +166,9 @@ async fn next(
     part.max_matches = part.max_matches.min(wanted);
     let found = cluster.search_records(&request_for(request, &part, &part.left)).await?;
     let (left, is_done) = (Offset(found.next_offset)..part.left.end, found.is_done);
-    let (mut slice, told) = (Slice::default(), found.last_timestamp);
+    let (mut slice, reported) = (Slice::default(), found.min_timestamp);
     slice.take(&mut part, found);
-    part.advance(told, &slice);
+    part.advance(reported, &slice);
     Ok((slice, (!is_done).then_some(Part { left, ..part })))
 }
 
@@ -173,12 +182,12 @@ async fn last(
 ) -> Looked {
     let left = part.left.clone();
     let begin = left.start.max(Offset(left.end.0.saturating_sub(window)));
-    let (mut slice, mut at, mut told) = (Slice::default(), begin, -1);
+    let (mut slice, mut at, mut reported) = (Slice::default(), begin, -1);
     while at < left.end {
         let request = request_for(request.clone(), &part, &(at..left.end));
         let found = cluster.search_records(&request).await?;
         let (is_done, next) = (found.is_done, Offset(found.next_offset));
-        told = if told < 0 { found.first_timestamp } else { told };
+        reported = reported.max(found.max_timestamp);
         slice.take(&mut part, found);
         slice.matches.drain(..slice.matches.len().saturating_sub(wanted));
         if slice.matches.len() > 1 && slice.memory_bytes() > MAX_WINDOW_BYTES {
@@ -191,7 +200,7 @@ async fn last(
         at = next;
     }
     slice.matches.make_contiguous().reverse();
-    part.advance(told, &slice);
+    part.advance(reported, &slice);
     // A window that would be too large is searched in vain.
     let may_grow = slice.memory_bytes() < MAX_WINDOW_BYTES / WINDOW_GROWTH as usize;
     let window = Some(if may_grow { (window * WINDOW_GROWTH).min(LAST_WINDOW) } else { window });
@@ -214,10 +223,10 @@ fn request_for(
 }
 
 impl Part {
-    /// Moves the frontier to the timestamp that the leader has `told`. Release 0.3.0 tells none.
-    fn advance(&mut self, told: i64, slice: &Slice) {
+    /// Moves the frontier to the timestamp that the leader has `reported`. Release 0.3.0 tells none.
+    fn advance(&mut self, reported: i64, slice: &Slice) {
         let of_match = slice.matches.back().map(|found| found.timestamp_ms);
-        self.frontier = Some(told).filter(|it| *it >= 0).or(of_match).or(self.frontier);
+        self.frontier = Some(reported).filter(|it| *it >= 0).or(of_match).or(self.frontier);
     }
 }
 

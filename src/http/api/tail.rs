@@ -34,7 +34,7 @@ pub(super) struct TailParams {
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(untagged)]
 enum TailEvent {
-    Message(Message),
+    Message(Box<Message>),
     Failed(Refused),
 }
 
@@ -85,7 +85,9 @@ pub(super) async fn follow(
     let events = futures::stream::unfold(Some(tail), |tail| async {
         let mut tail = tail?;
         Some(match tail.next().await {
-            Ok(messages) => (messages.into_iter().map(TailEvent::Message).collect(), Some(tail)),
+            Ok(messages) => {
+                (messages.into_iter().map(Box::new).map(TailEvent::Message).collect(), Some(tail))
+            }
             Err(error) => (vec![TailEvent::Failed(error.body())], None),
         })
     });

@@ -100,14 +100,7 @@ impl Finder {
         part: &str,
         selector: &SchemaSelector,
     ) -> Result<SchemaVersion, RestError> {
-        // The body may name any subject or id, and the answer tells of it.
-        let rights = self.rights.current()?;
-        if rights
-            .rights()
-            .is_some_and(|it| it.is_denied(Operation::Read, ResourceType::Topic, SCHEMAS))
-        {
-            rights.require_read(SCHEMAS)?;
-        }
+        self.rights.refuse_denied_schemas()?;
         self.schemas.loaded().await?;
         if let Some(id) = selector.id {
             return Ok(self.read(|registry| registry.schema_by_id(id, None)).await?);
@@ -137,7 +130,8 @@ impl Finder {
         if let Ok(known) = self.schemas.view().lookup(&subject, &schema, false, false) {
             return Ok(known);
         }
-        self.rights.current()?.require(Operation::Write, ResourceType::Topic, SCHEMAS)?;
+        let rights = self.rights.current()?;
+        rights.require(Operation::Write, ResourceType::Topic, SCHEMAS)?;
         let change = Change::Register { subject, schema, normalize: false, force: false };
         match self.schemas.change_through(self.clients.of(&rights), change).await? {
             ChangeResponse::Schema(registered) => Ok(registered),

@@ -6,6 +6,7 @@ mod memory;
 mod moving;
 mod parity;
 mod queues;
+mod records;
 mod revoking;
 mod security;
 mod sleepers;

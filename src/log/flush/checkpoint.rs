@@ -71,12 +71,10 @@ pub(crate) fn checkpoint_due(
     waiting.retain(|log| {
         log.ends.stored_high_watermark.load(Ordering::Acquire) != log.high_watermark().0
     });
-    waiting
-        .chunks(HIGH_WATERMARKS_AT_A_TIME)
-        .try_for_each(|logs| store_high_watermarks(shared, logs))
+    store_high_watermarks(shared, &waiting)
 }
 
-/// Lowers stored high watermarks that lie behind the end of their log, as after a power loss. Must precede any append:
+/// Lowers stored high watermarks that lie beyond the end of their log, as after a power loss. Must precede any append:
 /// after a kill, the new records at those offsets would pass for committed. Blocks.
 pub(crate) fn lower_high_watermarks<'a>(
     shared: &DirectoryShared,
@@ -86,15 +84,19 @@ pub(crate) fn lower_high_watermarks<'a>(
         log.ends.stored_high_watermark.load(Ordering::Acquire) > log.log_end_offset().0
     };
     let ahead: Vec<_> = logs.filter(is_ahead).cloned().collect();
-    ahead.chunks(HIGH_WATERMARKS_AT_A_TIME).try_for_each(|logs| {
+    if !ahead.is_empty() {
         ottla_types::reached!("log: recovery lowers a stored high watermark");
-        store_high_watermarks(shared, logs)
-    })
+    }
+    store_high_watermarks(shared, &ahead)
 }
 
 /// Stores the high watermarks of logs that are not synced yet. After a kill they tell which records were committed:
 /// consumers get those at once, and a truncation sets them aside.
 fn store_high_watermarks(shared: &DirectoryShared, logs: &[Arc<Log>]) -> Result<(), StorageError> {
+    logs.chunks(HIGH_WATERMARKS_AT_A_TIME).try_for_each(|logs| store_in_one_batch(shared, logs))
+}
+
+fn store_in_one_batch(shared: &DirectoryShared, logs: &[Arc<Log>]) -> Result<(), StorageError> {
     let note = |log: Arc<Log>| {
         let writer = log.writer.lock();
         let noted =

@@ -120,7 +120,11 @@ impl FarEnds {
             // A lookup reads a batch, so it is rarer.
             tokio::time::sleep(2 * INTERVAL).await;
             let groups = Arc::clone(&self.groups);
-            let job = move || groups.overview().committed.into_iter().take(MAX_OFFSETS).collect();
+            let job = move || {
+                let mut committed = groups.overview().committed;
+                committed.sort_by_key(|it| it.lag.is_none_or(|lag| lag == 0));
+                committed.into_iter().take(MAX_OFFSETS).collect()
+            };
             if let Ok(committed) = offload(&*self.offload, job).await {
                 times.refresh(&self.cluster, committed, PATIENCE).await;
             }

@@ -11,7 +11,7 @@ use ottla_coordinator::group::ids::GroupId;
 use ottla_coordinator::group_coordinator::CommittedOffset;
 use ottla_types::{Offset, TimestampMs, TopicPartition};
 
-/// As many committed offsets as a scrape shows.
+/// The most committed offsets that are followed. Each that lags costs its leader a read.
 pub const MAX_OFFSETS: usize = 10_000;
 /// A record's timestamp is looked up again after this time, as retention may have deleted it.
 const MAX_AGE_MS: i64 = 3_600_000;
@@ -54,8 +54,8 @@ impl LagTimes {
             })
         };
         let position = |it: &CommittedOffset| (it.partition.clone(), it.offset);
-        let asked = all.iter().filter(|it| it.lag.is_some_and(|lag| lag > 0) && !is_known(it));
-        let found = cluster.unread(asked.map(position).collect::<Vec<_>>(), patience).await;
+        let moved = all.iter().filter(|it| it.lag.is_some_and(|lag| lag > 0) && !is_known(it));
+        let found = cluster.unread(moved.map(position).collect::<Vec<_>>(), patience).await;
         let seen = all.iter().filter_map(|it| {
             let unread = if it.lag? == 0 {
                 Some(Unread::Nothing)

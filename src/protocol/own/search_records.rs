@@ -47,10 +47,10 @@ message! {
         scanned_records: i64 [0..];
         /// The records found, ordered by offset.
         matches: Vec<SearchRecordsMatch> [0..];
-        /// Records before those that were searched are no newer, if timestamps follow offsets. -1: unknown.
-        first_timestamp: i64 [0.., tag 0] = -1;
-        /// Records from `next_offset` on are no older, likewise.
-        last_timestamp: i64 [0.., tag 1] = -1;
+        /// The least timestamp of the batches that were searched; -1: unknown.
+        min_timestamp: i64 [0.., tag 0] = -1;
+        /// The greatest.
+        max_timestamp: i64 [0.., tag 1] = -1;
     }
 
     /// A record.

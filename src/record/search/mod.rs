@@ -175,7 +175,9 @@ impl Search {
     fn judge(&self, record: &Record) -> Option<bool> {
         if let Some(path) = &self.path {
             let value = record.value.as_deref().unwrap_or_default();
-            if self.hint.as_ref().is_some_and(|hint| hint.candidate(value).is_none()) {
+            if self.hint.as_ref().is_some_and(|hint| hint.candidate(value).is_none())
+                && !path.may_name_branch()
+            {
                 return Some(false);
             }
             let mut verdict = None;

@@ -58,6 +58,16 @@ impl Path {
         })
     }
 
+    /// True if a step looks like the name that Avro's JSON gives to a branch of a union.
+    pub fn may_name_branch(&self) -> bool {
+        const TYPES: [&str; 9] =
+            ["boolean", "int", "long", "float", "double", "bytes", "string", "array", "map"];
+        let is_type = |name: &str| {
+            TYPES.contains(&name) || name.contains('.') || name.starts_with(char::is_uppercase)
+        };
+        self.0.iter().skip(1).any(|step| matches!(step, Step::Name(name) if is_type(name)))
+    }
+
     /// True if the path leads to a value in `json` whose text passes the test.
     pub fn any(&self, json: &[u8], test: &mut dyn FnMut(&str) -> bool) -> bool {
         serde_json::from_slice(json).is_ok_and(|value| follow(&self.0, value, 0, test))
@@ -92,7 +102,10 @@ fn follow(
     test: &mut dyn FnMut(&str) -> bool,
 ) -> bool {
     let Some((step, rest)) = steps.split_first() else { return test(value.get()) };
-    if *step == Step::Anywhere && follow(rest, value, depth, test) {
+    // Each item gets its own turn below. A name would be looked for in all of them here too.
+    let is_left_to_items = value.get().starts_with('[')
+        && matches!(rest.first(), Some(Step::Name(name)) if name.parse::<isize>().is_err());
+    if *step == Step::Anywhere && !is_left_to_items && follow(rest, value, depth, test) {
         return true;
     }
     let (mut members, mut items) = (BTreeMap::<String, &RawValue>::new(), Vec::<&RawValue>::new());

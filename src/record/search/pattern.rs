@@ -8,6 +8,8 @@ use regex_syntax::hir::{ClassUnicode, ClassUnicodeRange};
 
 use super::SearchError;
 
+/// So much of the text is looked for in all its spellings. That costs far more than the text alone.
+const HINT_BYTES: usize = 32;
 /// The letters of JSON's short escapes, and what they stand for.
 const ESCAPES: [(u8, char); 8] = [
     (b'"', '"'),
@@ -23,7 +25,7 @@ const ESCAPES: [(u8, char); 8] = [
 #[derive(Debug, Clone)]
 pub(super) struct Pattern {
     literal: Literal,
-    /// Also finds the text with escapes, and a few others. None if no writer escapes any of its characters.
+    /// Finds the beginning of the text, also with escapes. None if no writer escapes any of its characters.
     escaped: Option<Regex>,
 }
 
@@ -35,17 +37,20 @@ enum Literal {
 
 impl Pattern {
     pub fn new(text: &str, ignores_case: bool) -> Result<Pattern, SearchError> {
-        let compile = |each: &dyn Fn(char) -> String| {
+        let compile = |text: &str, each: &dyn Fn(char) -> String| {
             let regex =
                 RegexBuilder::new(&spaced(text, each)).case_insensitive(ignores_case).build();
             regex.map_err(|_| SearchError::TooLong)
         };
         let literal = match ignores_case || text.contains("\":") {
-            true => Literal::Loose(compile(&itself)?),
+            true => Literal::Loose(compile(text, &itself)?),
             false => Literal::Exact(Box::new(Finder::new(text).into_owned())),
         };
-        let escaped =
-            (!text.chars().all(is_plain)).then(|| compile(&|it| spellings(it, ignores_case)));
+        let escaped = (!text.chars().all(is_plain)).then(|| {
+            compile(&text[..text.floor_char_boundary(HINT_BYTES)], &|it| {
+                spellings(it, ignores_case)
+            })
+        });
         Ok(Pattern { literal, escaped: escaped.transpose()? })
     }
 

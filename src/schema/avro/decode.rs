@@ -5,9 +5,9 @@
 use std::fmt::Write;
 
 use super::binary::Input;
-use super::logical::Logical;
+use super::logical::is_never_escaped;
 use super::path::{Path, Step};
-use super::types::{Kind, Primitive, TypeId, Types};
+use super::types::{Kind, Logical, Primitive, TypeId, Types};
 use crate::{Invalid, Notation};
 
 /// How deep the JSON may be nested. Readers of JSON go no deeper.
@@ -28,8 +28,8 @@ pub fn decode(
 ) -> Result<String, Invalid> {
     let max_text_bytes = bytes.len() * MAX_GROWTH + schema_bytes + MIN_TEXT_BYTES;
     let (input, path) = (Input::new(bytes), Path::default());
-    let (text, is_readable) = (String::new(), notation != Notation::Standard);
-    let mut decoder = Decoder { types, input, path, depth: 0, text, max_text_bytes, is_readable };
+    let mut decoder =
+        Decoder { types, input, path, depth: 0, text: String::new(), max_text_bytes, notation };
     if let Kind::Primitive(Primitive::Bytes) = types.kind(root) {
         // Java's serializer leaves out the length where the whole record is one value of bytes.
         decoder.bytes(bytes, decoder.logical(root));
@@ -51,7 +51,7 @@ struct Decoder<'a> {
     depth: usize,
     text: String,
     max_text_bytes: usize,
-    is_readable: bool,
+    notation: Notation,
 }
 
 impl<'a> Decoder<'a> {
@@ -102,18 +102,35 @@ impl<'a> Decoder<'a> {
     }
 
     fn logical(&self, id: TypeId) -> Option<Logical> {
-        self.types.get(id).logical.filter(|_| self.is_readable)
+        self.types.get(id).logical.filter(|_| self.notation != Notation::Standard)
     }
 
     fn bytes(&mut self, bytes: &[u8], logical: Option<Logical>) {
-        match logical.and_then(|logical| logical.show_bytes(bytes)) {
-            Some(json) => self.push(json),
-            None => self.quoted(bytes.iter().copied().map(char::from)),
+        let readable = logical.filter(|_| self.notation == Notation::Readable);
+        if let Some(json) = readable.and_then(|logical| logical.show_bytes(bytes)) {
+            return self.push(json);
+        }
+        let (start, letters) = (self.text.len(), || bytes.iter().copied().map(char::from));
+        self.quoted(letters());
+        if self.notation == Notation::Either
+            && logical.is_some_and(|it| it.looks_typed(&String::from_iter(letters())))
+        {
+            let escaped = letters().map(|it| {
+                if is_never_escaped(it) || it < ' ' || matches!(it, '"' | '\\') {
+                    format!("\\u{:04x}", u32::from(it))
+                } else {
+                    it.into()
+                }
+            });
+            self.text.replace_range(start + 1..self.text.len() - 1, &String::from_iter(escaped));
         }
     }
 
     fn number(&mut self, number: i64, logical: Option<Logical>) {
-        match logical.and_then(|logical| logical.show_number(number)) {
+        match logical
+            .filter(|_| self.notation == Notation::Readable)
+            .and_then(|it| it.show_number(number))
+        {
             Some(json) => self.push(json),
             None => self.push(number),
         }
@@ -180,7 +197,7 @@ impl<'a> Decoder<'a> {
         };
         let is_null =
             |id: &&TypeId| matches!(self.types.kind(**id), Kind::Primitive(Primitive::Null));
-        let is_plain = self.is_readable
+        let is_plain = self.notation == Notation::Readable
             && branches.len() <= 2
             && branches.len() - branches.iter().filter(is_null).count() == 1;
         match self.types.kind(*branch) {

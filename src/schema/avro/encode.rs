@@ -3,7 +3,7 @@
 //! default.
 
 use super::binary::{put_bytes, put_count, put_long};
-use super::logical::Stored;
+use super::logical::{Stored, is_marked_as_standard};
 use super::path::{Path, Step, excerpt, shorten};
 use super::shape;
 use super::types::{Kind, Primitive, Record, TypeId, Types};
@@ -30,6 +30,8 @@ pub fn encode(
     notation: Notation,
 ) -> Result<Vec<u8>, Invalid> {
     let document = Document::parse(json)?;
+    let is_marked = notation == Notation::Either && is_marked_as_standard(json);
+    let notation = if is_marked { Notation::Standard } else { notation };
     let max_bytes = json.len() * MAX_GROWTH + schema_bytes + MIN_RECORD_BYTES;
     let rounded =
         if notation == Notation::Standard { Rounded::default() } else { Rounded::of(json) };

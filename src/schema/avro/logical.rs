@@ -1,30 +1,15 @@
-//! Logical types: numbers and bytes that stand for decimals, times, UUIDs and durations.
+//! The values of logical types: numbers and bytes that stand for decimals, times, UUIDs and durations.
 
 use uuid::Uuid;
 
 use super::binary::{Input, put_bytes, put_long};
 use super::shape;
-use super::types::{Kind, Primitive, Properties};
+use super::types::{Kind, Logical};
 use crate::Notation;
-use crate::calendar::{Temporal, Unit};
 use crate::decimal::{Decimal, MAX_DIGITS, Rounded};
 use crate::document::Document;
 
 const DURATION_PARTS: [&str; 3] = ["months", "days", "milliseconds"];
-
-/// What a type's values mean.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Logical {
-    Temporal(Temporal),
-    Decimal {
-        precision: usize,
-        scale: i32,
-    },
-    /// Each value has its own scale.
-    BigDecimal,
-    Uuid,
-    Duration,
-}
 
 /// A value as its underlying type holds it.
 #[derive(Debug)]
@@ -34,49 +19,6 @@ pub enum Stored {
 }
 
 impl Logical {
-    /// None also for a logical type that is unknown or invalid: Avro says to ignore those.
-    pub fn of(kind: &Kind, properties: &Properties) -> Option<Logical> {
-        use Primitive::{Bytes, Int, Long};
-        use Temporal::{Date, LocalTimestamp, Time, Timestamp};
-        use Unit::{Micros, Millis, Nanos};
-        let get = |key: &str| properties.iter().find(|(name, _)| name == key).map(|(_, it)| it);
-        let name = get("logicalType").or_else(|| get("connect.name"))?.as_str()?;
-        // Debezium names its times only in `connect.name`.
-        let name = name.strip_prefix("io.debezium.time.").unwrap_or(name);
-        let temporal = match (name, kind) {
-            ("decimal", Kind::Primitive(Bytes) | Kind::Fixed(_)) => {
-                let precision = shape::whole_number(get("precision")?)?;
-                let scale = get("scale").map_or(Some(0), shape::whole_number)?;
-                let is_valid =
-                    precision > 0 && (0..=precision.min(MAX_DIGITS as i64)).contains(&scale);
-                let (precision, scale) = (precision.try_into().ok()?, scale.try_into().ok()?);
-                return is_valid.then_some(Logical::Decimal { precision, scale });
-            }
-            ("big-decimal", Kind::Primitive(Bytes)) => return Some(Logical::BigDecimal),
-            ("uuid", Kind::Primitive(Primitive::String)) => return Some(Logical::Uuid),
-            ("uuid", Kind::Fixed(it)) if it.size_bytes == 16 => return Some(Logical::Uuid),
-            ("duration", Kind::Fixed(it)) if it.size_bytes == 12 => return Some(Logical::Duration),
-            ("date" | "Date", Kind::Primitive(Int)) => Date,
-            ("time-millis" | "Time", Kind::Primitive(Int)) => Time(Millis),
-            ("time-micros" | "MicroTime", Kind::Primitive(Long)) => Time(Micros),
-            ("NanoTime", Kind::Primitive(Long)) => Time(Nanos),
-            ("timestamp-millis", Kind::Primitive(Long)) => Timestamp(Millis),
-            ("timestamp-micros", Kind::Primitive(Long)) => Timestamp(Micros),
-            ("timestamp-nanos", Kind::Primitive(Long)) => Timestamp(Nanos),
-            ("local-timestamp-millis" | "Timestamp", Kind::Primitive(Long)) => {
-                LocalTimestamp(Millis)
-            }
-            ("local-timestamp-micros" | "MicroTimestamp", Kind::Primitive(Long)) => {
-                LocalTimestamp(Micros)
-            }
-            ("local-timestamp-nanos" | "NanoTimestamp", Kind::Primitive(Long)) => {
-                LocalTimestamp(Nanos)
-            }
-            _ => return None,
-        };
-        Some(Logical::Temporal(temporal))
-    }
-
     /// The readable JSON of a number. None if it is out of range.
     pub fn show_number(self, number: i64) -> Option<String> {
         let Logical::Temporal(temporal) = self else { return None };
@@ -129,10 +71,18 @@ impl Logical {
             (Logical::Temporal(temporal), Document::Text(text)) => {
                 return temporal.count(text).map(Stored::Number).map(Some);
             }
+            (Logical::Temporal(temporal), _)
+                if notation == Notation::Readable
+                    && shape::whole_number(value).is_some_and(|it| temporal.text(it).is_none()) =>
+            {
+                return Err(
+                    "this number is out of range; write the date or time in quotes".to_owned()
+                );
+            }
             (Logical::Uuid, Document::Text(text)) => match (Uuid::try_parse(text), kind) {
                 (Ok(uuid), Kind::Fixed(_)) => uuid.into_bytes().to_vec(),
-                // Java's readers need the hyphens.
-                (Ok(_), _) if text.len() == 36 => return Ok(None),
+                // Java's readers need the hyphens. A program's key must keep its bytes.
+                (Ok(_), _) if text.len() == 36 || notation == Notation::Either => return Ok(None),
                 (Ok(uuid), _) => uuid.to_string().into_bytes(),
                 (Err(_), Kind::Fixed(_))
                     if notation == Notation::Either && text.chars().count() == 16 =>
@@ -161,20 +111,22 @@ impl Logical {
             Logical::Decimal { scale, .. } => Decimal::stored(&bytes, scale),
             _ => big_decimal(&bytes),
         });
-        let can_be_typed = !text.contains(char::is_control)
-            && (text.is_ascii() || text.contains(|c: char| c.is_ascii_digit()));
-        if notation == Notation::Standard || (notation == Notation::Either && !can_be_typed) {
+        if notation == Notation::Standard || (notation == Notation::Either && !may_be_typed(text)) {
             let checked = as_bytes.map_or(Ok(()), |decimal| self.check_precision(&decimal));
             return checked.map(|()| true).map_err(|fault| format!("as Avro's bytes, {fault}"));
         }
-        let is_clear = notation == Notation::Readable
-            || (text.contains('.') && Decimal::parse(text).is_some());
+        let is_clear = notation == Notation::Readable || is_amount(text);
         match as_bytes.filter(|decimal| !is_clear && self.check_precision(decimal).is_ok()) {
             Some(decimal) => Err(format!(
-                "as Avro's bytes this text is {decimal}; write the amount with a point, like \"19.00\", or without quotes"
+                "as Avro's bytes this text is {decimal}; write the amount like \"19.00\", or without quotes"
             )),
             None => Ok(false),
         }
+    }
+
+    /// True if the bytes of a value, as Avro's JSON, could pass for something that a person has typed.
+    pub fn looks_typed(self, letters: &str) -> bool {
+        matches!(self, Logical::Decimal { .. } | Logical::BigDecimal) && may_be_typed(letters)
     }
 
     fn check_precision(self, decimal: &Decimal) -> Result<(), String> {
@@ -185,6 +137,32 @@ impl Logical {
             _ => Ok(()),
         }
     }
+}
+
+/// True for the characters that no writer of JSON escapes. So an escape of one marks a record as Avro's JSON.
+pub fn is_never_escaped(letter: char) -> bool {
+    (' '..='~').contains(&letter) && !"+<>&'\"`=/\\".contains(letter)
+}
+
+/// True if `json` has such an escape.
+pub fn is_marked_as_standard(json: &str) -> bool {
+    let unpaired = json.split("\\\\").flat_map(|part| part.split("\\u00").skip(1));
+    unpaired
+        .filter_map(|rest| u8::from_str_radix(rest.get(..2)?, 16).ok())
+        .any(|code| is_never_escaped(code.into()))
+}
+
+fn may_be_typed(text: &str) -> bool {
+    let text = text.trim_matches(['\r', '\n', '\t']);
+    !text.contains(char::is_control) && text.contains(is_never_escaped)
+}
+
+/// True for a text like `9.99`. One in two million amounts of four bytes spells such a text, and no smaller one.
+fn is_amount(text: &str) -> bool {
+    let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
+    let parts = text.strip_prefix('-').unwrap_or(text).split_once('.');
+    text.len() >= 4
+        && parts.is_some_and(|(whole, fraction)| is_digits(whole) && is_digits(fraction))
 }
 
 fn big_decimal(bytes: &[u8]) -> Option<Decimal> {

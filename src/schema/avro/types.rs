@@ -3,8 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use super::logical::Logical;
 use super::name::Name;
+use crate::calendar::{Temporal, Unit};
+use crate::decimal::MAX_DIGITS;
 use crate::document::Document;
 
 /// The place of a type in the list.
@@ -46,6 +47,20 @@ pub enum Primitive {
     Double,
     Bytes,
     String,
+}
+
+/// A logical type: what a type's values mean.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Logical {
+    Temporal(Temporal),
+    Decimal {
+        precision: usize,
+        scale: i32,
+    },
+    /// Each value has its own scale.
+    BigDecimal,
+    Uuid,
+    Duration,
 }
 
 /// What all types with a name have.
@@ -101,6 +116,53 @@ pub struct Fixed {
 impl Type {
     fn new(kind: Kind, properties: Properties) -> Type {
         Type { logical: Logical::of(&kind, &properties), kind, properties }
+    }
+}
+
+impl Logical {
+    /// None also for a logical type that is unknown or invalid: Avro says to ignore those.
+    fn of(kind: &Kind, properties: &Properties) -> Option<Logical> {
+        use Primitive::{Bytes, Int, Long};
+        use Temporal::{Date, LocalTimestamp, Time, Timestamp};
+        use Unit::{Micros, Millis, Nanos};
+        let get = |key: &str| properties.iter().find(|(name, _)| name == key).map(|(_, it)| it);
+        let number =
+            |value: &Document| if let Document::Number(it) = value { it.as_i64() } else { None };
+        let name = get("logicalType").or_else(|| get("connect.name"))?.as_str()?;
+        // Debezium names its times only in `connect.name`.
+        let name = name.strip_prefix("io.debezium.time.").unwrap_or(name);
+        let temporal = match (name, kind) {
+            ("decimal", Kind::Primitive(Bytes) | Kind::Fixed(_)) => {
+                let precision = number(get("precision")?)?;
+                let scale = get("scale").map_or(Some(0), number)?;
+                let is_valid =
+                    precision > 0 && (0..=precision.min(MAX_DIGITS as i64)).contains(&scale);
+                let (precision, scale) = (precision.try_into().ok()?, scale.try_into().ok()?);
+                return is_valid.then_some(Logical::Decimal { precision, scale });
+            }
+            ("big-decimal", Kind::Primitive(Bytes)) => return Some(Logical::BigDecimal),
+            ("uuid", Kind::Primitive(Primitive::String)) => return Some(Logical::Uuid),
+            ("uuid", Kind::Fixed(it)) if it.size_bytes == 16 => return Some(Logical::Uuid),
+            ("duration", Kind::Fixed(it)) if it.size_bytes == 12 => return Some(Logical::Duration),
+            ("date" | "Date", Kind::Primitive(Int)) => Date,
+            ("time-millis" | "Time", Kind::Primitive(Int)) => Time(Millis),
+            ("time-micros" | "MicroTime", Kind::Primitive(Long)) => Time(Micros),
+            ("NanoTime", Kind::Primitive(Long)) => Time(Nanos),
+            ("timestamp-millis", Kind::Primitive(Long)) => Timestamp(Millis),
+            ("timestamp-micros", Kind::Primitive(Long)) => Timestamp(Micros),
+            ("timestamp-nanos", Kind::Primitive(Long)) => Timestamp(Nanos),
+            ("local-timestamp-millis" | "Timestamp", Kind::Primitive(Long)) => {
+                LocalTimestamp(Millis)
+            }
+            ("local-timestamp-micros" | "MicroTimestamp", Kind::Primitive(Long)) => {
+                LocalTimestamp(Micros)
+            }
+            ("local-timestamp-nanos" | "NanoTimestamp", Kind::Primitive(Long)) => {
+                LocalTimestamp(Nanos)
+            }
+            _ => return None,
+        };
+        Some(Logical::Temporal(temporal))
     }
 }
 

@@ -72,15 +72,6 @@ fn text(remembered: &[Remembered], is_verbose: bool) -> String {
         ("CAUSE", 0),
     ]);
     for Remembered { rebalance, moved_total } in remembered {
-        let mut cause = rebalance.sentence();
-        if is_verbose {
-            for moved in &rebalance.moved {
-                cause.push_str(&format!("\n    {}", movement(moved)));
-            }
-            if *moved_total > rebalance.moved.len() {
-                cause.push_str(&format!("\n    and {} more", moved_total - rebalance.moved.len()));
-            }
-        }
         table.row(vec![
             rebalance.group.to_string(),
             format_time(rebalance.at),
@@ -88,8 +79,14 @@ fn text(remembered: &[Remembered], is_verbose: bool) -> String {
             rebalance.took_ms.to_string(),
             rebalance.members.to_string(),
             moved_total.to_string(),
-            cause,
+            rebalance.sentence(),
         ]);
+        if is_verbose {
+            rebalance.moved.iter().for_each(|moved| table.detail(&movement(moved)));
+            if *moved_total > rebalance.moved.len() {
+                table.detail(&format!("and {} more", moved_total - rebalance.moved.len()));
+            }
+        }
     }
     table.to_string()
 }

@@ -151,20 +151,8 @@ async fn describe_offsets(
     if !kafka_name::is_used() {
         warn_of_open_transactions(cluster, &partitions).await;
     }
-    let lags_ms = if args.lag_seconds { Some(time_lags(cluster, &committed).await) } else { None };
+    let lags_ms = if args.lag_seconds { Some(cluster.time_lags(&committed).await) } else { None };
     Ok(offsets::table(group, &committed, &ends, lags_ms.as_ref(), args.verbose))
-}
-
-/// The age of the first unread record of each partition in milliseconds, where its leader tells it.
-pub(crate) async fn time_lags(
-    cluster: &Cluster,
-    committed: &Offsets,
-) -> BTreeMap<TopicPartition, i64> {
-    let positions: Vec<_> =
-        committed.iter().map(|(partition, it)| (partition.clone(), it.offset)).collect();
-    let (unread, now) =
-        (cluster.unread(positions, cluster.options().api_timeout).await, cluster.clock().wall());
-    unread.into_iter().map(|((partition, _), unread)| (partition, unread.lag_ms(now))).collect()
 }
 
 /// Says on stderr for which open transactions the group's members wait, if they read committed

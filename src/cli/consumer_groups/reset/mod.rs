@@ -25,6 +25,7 @@ use ottla_client::groups::describe::GroupDescription;
 use ottla_client::groups::offsets::{Committed, Offsets};
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::{ClientFailure, Cluster};
+use ottla_types::text::printable;
 use ottla_types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use scenario::{Known, Scenario, new_offset};
 
@@ -105,8 +106,9 @@ pub(crate) fn check_state(group: &str, state: &str) -> Result<(), String> {
     match state {
         "Empty" | "Dead" => Ok(()),
         _ => Err(format!(
-            "Assignments can only be reset if the group '{group}' is inactive, but the current \
-             state is {state}."
+            "Assignments can only be reset if the group '{}' is inactive, but the current \
+             state is {state}.",
+            printable(group)
         )),
     }
 }

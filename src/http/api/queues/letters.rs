@@ -15,21 +15,25 @@ use crate::extract::{Named, Params};
 use crate::node::Node;
 use crate::rights::{UserRights, on_topic};
 use crate::visible::Visible;
+use ottla_client::Cluster;
 use ottla_client::consumed::{ConsumedRecord, TimestampKind};
 use ottla_client::dead_letters::Permit;
 use ottla_client::dead_letters::letter::{Content, Letter, LetterId};
 use ottla_client::dead_letters::scan::{Extent, Scan, Selection};
+use ottla_client::offset_lookups::Withheld;
 use ottla_protocol::ApiKey;
 use ottla_record::{Search, SearchQuery};
 use ottla_schema::reader::Reader;
 use ottla_security::acl::{Operation, ResourceType};
-use ottla_types::{ErrorCode, LeaderEpoch, TimestampMs, TopicName};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicName, TopicPartition};
 
 const DEFAULT_LIMIT: usize = 50;
 const MAX_LIMIT: usize = 500;
 /// A page ends at about this size, or after this time, even if it has fewer letters than its limit.
 const MAX_PAGE_BYTES: usize = 2 << 20;
 const PAGE_TIME: Duration = Duration::from_secs(2);
+/// The longest wait for what became of the transactions of their originals.
+const MARKS_TIME: Duration = Duration::from_secs(1);
 /// The most characters shown of the reason in a letter.
 const MAX_REASON: usize = 1_000;
 
@@ -199,7 +203,7 @@ pub(in crate::api) async fn list(
 ) -> Result<Json<LetterPage>, ApiError> {
     let limit = filter.limit.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT);
     let from = filter.page.as_deref().map(letter_id).transpose()?.unwrap_or_default();
-    let (mut scan, _) = scan(&node, rights, &id, (Extent::From(from), &filter)).await?;
+    let (mut scan, rights) = scan(&node, rights, &id, (Extent::From(from), &filter)).await?;
     let (mut letters, mut size_bytes, mut schemas) = (Vec::new(), 0, node.schemas.reader());
     let (first, begun) = (scan.position(), node.clock.monotonic());
     while scan.position().is_some() && letters.len() < limit && size_bytes < MAX_PAGE_BYTES {
@@ -213,6 +217,7 @@ pub(in crate::api) async fn list(
             break;
         }
     }
+    mark_transactions(&*node.client(&rights)?, &mut letters).await;
     Ok(Json(LetterPage {
         letters,
         next: scan.position().map(|next| next.to_string()),
@@ -240,8 +245,29 @@ pub(in crate::api) async fn show(
     Named((id, letter)): Named<(String, String)>,
 ) -> Result<Json<LetterView>, ApiError> {
     let (letter, filter) = (letter_id(&letter)?, LetterFilter::default());
-    let (scan, _) = scan(&node, rights, &id, (Extent::One(letter), &filter)).await?;
-    Ok(Json(view(scan.only(letter).await?, MAX_SHOWN_ALONE_BYTES, &mut node.schemas.reader())))
+    let (scan, rights) = scan(&node, rights, &id, (Extent::One(letter), &filter)).await?;
+    let mut letter =
+        view(scan.only(letter).await?, MAX_SHOWN_ALONE_BYTES, &mut node.schemas.reader());
+    mark_transactions(&*node.client(&rights)?, std::slice::from_mut(&mut letter)).await;
+    Ok(Json(letter))
+}
+
+/// Marks the letters whose originals are aborted or uncommitted. Their sources may be gone or away, so it does not insist.
+async fn mark_transactions(cluster: &Cluster, letters: &mut [LetterView]) {
+    let position = |letter: &LetterView| {
+        letter
+            .source
+            .as_ref()
+            .map(|it| (TopicPartition::new(&*it.topic, it.partition), Offset(it.offset)))
+    };
+    let positions: Vec<_> = letters.iter().filter_map(position).collect();
+    let withheld = cluster.withheld_now(positions, MARKS_TIME).await;
+    for letter in letters {
+        let found = position(letter).and_then(|it| *withheld.get(&it)?);
+        if let Some(message) = &mut letter.message {
+            message.transaction = found.map(Withheld::name);
+        }
+    }
 }
 
 /// Keeps at most `most` bytes of the key, the value and each header.

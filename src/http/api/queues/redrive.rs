@@ -20,7 +20,7 @@ use crate::extract::{Body, Named};
 use crate::node::Node;
 use crate::rights::{UserRights, on_topic};
 use crate::visible::Visible;
-use ottla_client::dead_letters::letter::{Content, Edit};
+use ottla_client::dead_letters::letter::{Content, Edit, Typed};
 use ottla_client::dead_letters::redrive::{DEFAULT_MAX_REDRIVES, DEFAULT_RATE, Redrive};
 use ottla_client::dead_letters::scan::{Extent, Scan};
 use ottla_client::memory::Reservation;
@@ -64,7 +64,7 @@ pub(in crate::api) struct NewRedrive {
     execute: bool,
 }
 
-/// A whole record.
+/// A whole record. A key or value in `text` is taken for JSON and encoded, if the old one or the topic has a schema.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct EditedRecord {
@@ -147,10 +147,13 @@ pub(in crate::api) async fn begin(
     Body(wanted): Body<NewRedrive>,
 ) -> Result<Json<RedriveView>, ApiError> {
     let trusts_source = wanted.trust_source;
+    let is_text = |data: &Option<Data>| data.as_ref().is_some_and(Data::is_text);
+    let typed =
+        wanted.record.as_ref().map(|it| Typed { key: is_text(&it.key), value: is_text(&it.value) });
     let (extent, filter, redrive) = wanted.read(|record| record.edit(&node, &rights))?;
     let reservation = node.memory.scan(&rights).await?;
     let (mut scan, mut rights) = scan(&node, rights, &id, (extent, &filter)).await?;
-    scan.encode_edits(node.schemas.reader());
+    scan.encode_edits(node.schemas.reader(), typed.unwrap_or_default());
     if trusts_source {
         scan.trust_sources();
     }

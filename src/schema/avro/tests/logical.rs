@@ -1,9 +1,8 @@
 //! Records in the readable notation.
 
-use proptest::prelude::*;
-
 use super::{fault, field, schema};
 use crate::Notation::{Either, Readable, Standard};
+use crate::document::Document;
 
 const MONEY: &str = r#"{"type":"bytes","logicalType":"decimal","precision":8,"scale":2}"#;
 const WIDE: &str = r#"{"type":"bytes","logicalType":"decimal","precision":38,"scale":2}"#;
@@ -30,7 +29,6 @@ fn readable_and_standard_json_mean_the_same_bytes() {
             r#""1.999""#,
         ),
         (DATE.to_owned(), "20849", r#""2027-01-31""#),
-        (DATE.to_owned(), "2147483647", "2147483647"),
         (
             r#"{"type":"int","connect.name":"io.debezium.time.Date"}"#.to_owned(),
             "1",
@@ -79,8 +77,11 @@ fn value_that_does_not_fit_or_may_mean_two_things_is_refused_with_its_field() {
         (MONEY, Readable, "1000000", "more than the 8 digits"),
         (MONEY, Readable, r#""\u0007Ï""#, "is written like"),
         (MONEY, Either, r#""5""#, "this text is 0.53"),
-        (WIDE, Either, r#""19,99""#, "write the amount with a point"),
-        (WIDE, Either, r#""£5""#, "write the amount with a point"),
+        (WIDE, Either, r#""19,99""#, "write the amount like"),
+        (WIDE, Either, r#""£5""#, "write the amount like"),
+        (WIDE, Either, r#""1.5""#, "write the amount like"),
+        (WIDE, Either, r#""19.99\r""#, "write the amount like"),
+        (DATE, Readable, "20270131", "out of range"),
         (WIDE, Either, "12345678901234567.89", "in quotes"),
         (DATE, Standard, r#""2027-01-31""#, "type `int` is needed"),
         (&optional, Either, r#""31.01.2027""#, "a date is written like"),
@@ -102,14 +103,17 @@ fn defaults_are_in_avros_json_and_a_whole_record_may_be_a_decimal() {
     assert_eq!(schema(MONEY).decode_in(Readable, &[0x07, 0xcf]).unwrap(), r#""19.99""#);
 }
 
-proptest! {
-    #[test]
-    fn amount_in_either_notation_is_kept_or_refused(cents in -9_999_999..9_999_999_i64, shift in 0..24) {
-        let (schema, cents) = (schema(&field(WIDE)), cents >> shift);
-        let bytes = schema.encode_in(Readable, &of_field(&format!("\"{cents}e-2\""))).unwrap();
-        let readable = schema.decode_in(Readable, &bytes).unwrap();
-        prop_assert_eq!(&schema.encode_in(Either, &readable).unwrap(), &bytes);
-        let again = schema.encode_in(Either, &schema.decode(&bytes).unwrap());
-        prop_assert!(again.ok().is_none_or(|again| again == bytes));
+#[test]
+fn every_small_amount_and_every_one_that_spells_another_survives_a_pipe() {
+    let schema = schema(&field(WIDE));
+    let spelled =
+        ["1.5", "9.99", "-1.5", "19.99", "\\1\"", "1\\u0031"].map(|text| text.as_bytes().to_vec());
+    let small = (i16::MIN..=i16::MAX).map(|cents| cents.to_be_bytes().to_vec());
+    for amount in small.chain((0..=u8::MAX).map(|it| vec![it])).chain(spelled) {
+        let bytes = [&[2 * amount.len() as u8], &amount[..]].concat();
+        let (printed, standard) =
+            (schema.decode_in(Either, &bytes).unwrap(), schema.decode(&bytes).unwrap());
+        assert_eq!(Document::parse(&printed), Document::parse(&standard));
+        assert_eq!(schema.encode_in(Either, &printed), Ok(bytes), "{printed}");
     }
 }

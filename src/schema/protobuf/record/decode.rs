@@ -18,7 +18,7 @@ pub(in super::super) fn json(
     limit: usize,
     notation: Notation,
 ) -> Result<String, Invalid> {
-    let is_readable = notation != Notation::Standard;
+    let is_readable = notation == Notation::Readable;
     let mut writer = Writer { limit, is_readable, with_defaults: true, ..Writer::default() };
     let mut written = writer.message(message, bytes, 0);
     if writer.is_full {

@@ -21,7 +21,7 @@ pub(in super::super) fn bytes(
     notation: Notation,
 ) -> Result<Vec<u8>, Invalid> {
     let mut encoder = Encoder {
-        rounded: Rounded::of(json),
+        rounded: (notation != Notation::Standard).then(|| Rounded::of(json)),
         needs_time_zones: notation == Notation::Readable,
         ..Encoder::default()
     };
@@ -32,7 +32,8 @@ pub(in super::super) fn bytes(
 pub(super) struct Encoder {
     /// The fields that each type cannot do without.
     required: BTreeMap<String, Rc<[FieldDescriptor]>>,
-    rounded: Rounded,
+    /// None if only the standard JSON is taken.
+    rounded: Option<Rounded>,
     /// Otherwise a timestamp without one is in UTC.
     pub needs_time_zones: bool,
 }
@@ -48,9 +49,9 @@ impl Encoder {
         if super::has_own_json(message) {
             return self.known(message, json, depth);
         }
-        match (json, Common::of(message)) {
+        match (json, Common::of(message).zip(self.rounded.as_ref())) {
             (Document::Object(members), _) => self.fields(message, members.iter(), depth),
-            (other, Some(common)) => common.bytes(other, &self.rounded),
+            (other, Some((common, rounded))) => common.bytes(other, rounded),
             (other, None) => Err(scalar::unfit(other, "an object")),
         }
     }
