@@ -20,7 +20,7 @@ use ottla_types::random::{Random, SystemRandom};
 /// The threads for blocking work. They wait for disks, so there are more than cores.
 const OFFLOAD_THREADS: usize = 16;
 
-/// The threads that read old records and write those of replicas that catch up.
+/// The threads that read old records, compact logs, and write the records of replicas that catch up.
 const BULK_THREADS: usize = 8;
 
 /// The threads for the quorum's blocking work: one syncs the log, the other may write a snapshot

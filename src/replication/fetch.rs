@@ -82,6 +82,7 @@ impl Replicas {
         let mut moved = Vec::new();
         loop {
             let known = gathered.len();
+            gathered.reserve(joining.len());
             // A follower's offsets raise high watermarks.
             waking_together(pin!(async {
                 for wanted in joining.drain(..) {
@@ -93,6 +94,7 @@ impl Replicas {
             if !waits || gathered.is_enough() {
                 break;
             }
+            entered.0.reserve(gathered.len() - known);
             for index in known..gathered.len() {
                 if let Some(partition) = gathered.partition(index) {
                     entered.enter(partition, spec.interest(), &waiter, index);

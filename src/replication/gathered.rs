@@ -126,6 +126,11 @@ impl<'a> Gathered<'a> {
         }
     }
 
+    /// Makes room for so many more partitions.
+    pub(super) fn reserve(&mut self, count: usize) {
+        self.parts.reserve(count);
+    }
+
     /// Reads one more partition.
     pub(super) async fn add(
         &mut self,

@@ -21,7 +21,7 @@ pub trait Offload: Send + Sync + fmt::Debug {
     /// Runs `job` once, soon; drops it without running it during a shutdown.
     fn run(&self, job: Box<dyn FnOnce() + Send>);
 
-    /// Runs a job for which no acknowledgement waits: a read of old records, or a copy. There may be any number of
+    /// Runs a job for which no acknowledgement waits: a read of old records, a copy, or compaction. There may be any number of
     /// them, so they must not keep the jobs of [`Offload::run`] from their threads.
     fn run_bulk(&self, job: Box<dyn FnOnce() + Send>) {
         self.run(job);

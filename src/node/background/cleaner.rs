@@ -1,6 +1,6 @@
 //! The task that compacts logs. It picks the due log with the largest dirty ratio, and compacts up
-//! to `log.cleaner.threads` logs at once. The work runs in slices, away from the async workers; it
-//! can stop between two slices.
+//! to `log.cleaner.threads` logs at once. The work runs in slices, on the bulk threads, which let producers
+//! have the processors first. It can stop between two slices.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -16,11 +16,11 @@ use ottla_config::{CleanerConfig, LiveConfig};
 use ottla_log::{CleanError, Cleaned, Cleaning, Log, PassLimits, StorageError};
 use ottla_metadata::topic_name::SCHEMAS;
 use ottla_replication::Replicas;
-use ottla_storage::{Offload, OffloadError, offload};
+use ottla_storage::{Offload, OffloadError, offload, offload_bulk};
 use ottla_types::{Clock, Monotonic, Random, RateLimiter, TopicPartition};
 
-/// At most this many slices run at once, however many threads are configured: half of the threads
-/// for blocking work stay free for fetches, flushes and checkpoints.
+/// At most this many slices run at once, however many threads are configured: half of the bulk
+/// threads stay free for reads of old records.
 const MOST_AT_ONCE: usize = 4;
 /// The most that is read and written in one slice.
 const SLICE_BYTES: u64 = 8 << 20;
@@ -178,7 +178,7 @@ impl Cleaner {
                 let step = cleaning.step(slice_bytes);
                 (cleaning, step)
             };
-            let (returned, step) = offload(&*self.offload, job).await?;
+            let (returned, step) = offload_bulk(&*self.offload, job).await?;
             cleaning = returned;
             match step? {
                 ottla_log::Step::Done(_) => return Ok(Some(cleaning.cleaned())),

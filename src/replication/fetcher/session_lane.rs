@@ -77,7 +77,7 @@ impl SessionLane {
         joining: Vec<(PartitionFetch, Member)>,
         joining_wait: Option<Duration>,
     ) {
-        let mut named = Vec::new();
+        let mut named = Vec::with_capacity(joining.len());
         for (fetch, member) in joining {
             let id = id_of(&fetch.partition);
             self.left.remove(&id);
@@ -113,8 +113,9 @@ impl SessionLane {
             Some(response) if completed.is_incremental => self.mentioned(response),
             Some(_) | None => self.waiting.keys().copied().collect(),
         };
-        let back = back.into_iter().filter_map(|id| self.leave(id));
-        let (fetches, members) = back.unzip();
+        let mut left = (Vec::with_capacity(back.len()), Vec::with_capacity(back.len()));
+        left.extend(back.into_iter().filter_map(|id| self.leave(id)));
+        let (fetches, members) = left;
         (CompletedFetch { fetches: Arc::new(fetches), ..completed }, members)
     }
 

@@ -118,6 +118,7 @@ impl Target {
         let added = std::mem::take(&mut *self.added.lock());
         let (now, mut members) = (self.clock.monotonic(), self.members.lock());
         members.extend(added);
+        due.settled.reserve(members.len());
         members.retain(|name, member| {
             let partition = &member.partition;
             if partition.followed_leader() != Some(self.leader) {
@@ -171,12 +172,13 @@ impl Target {
     /// Removes partitions that will wait in the session lane.
     fn hand_over(&self, partitions: &[Arc<Partition>]) -> Vec<(PartitionFetch, Member)> {
         let mut members = self.members.lock();
-        let handed = partitions.iter().filter_map(|partition| {
+        let mut handed = Vec::with_capacity(partitions.len());
+        handed.extend(partitions.iter().filter_map(|partition| {
             let params = partition.next_fetch(self.leader)?;
             let member = members.remove(partition.topic_partition())?;
             Some((PartitionFetch { partition: Arc::clone(partition), params }, member))
-        });
-        handed.collect()
+        }));
+        handed
     }
 
     /// The time for which a partition has had no new records.

@@ -116,13 +116,10 @@ impl Handler for Fetch {
             client_rack: (version >= 11).then(|| Arc::from(&*request.rack_id)),
             // It marks a repair, for which the cleaner waits.
             every_batch: request.cluster_id.is_some() && is_broker(),
-            partitions: wanted
-                .iter()
-                .zip(&may)
-                .filter(|(_, may)| **may)
-                .map(|(it, _)| to_fetch(it))
-                .collect(),
+            partitions: Vec::with_capacity(wanted.len()),
         };
+        let readable = wanted.iter().zip(&may).filter(|(_, may)| **may);
+        spec.partitions.extend(readable.map(|(it, _)| to_fetch(it)));
         Outcome::in_turn(async move {
             // Other long polls may have come first: the client does not wait for their sum.
             let waited = self.clock.monotonic().since(received_at);
@@ -239,7 +236,8 @@ impl Fetch {
         request: &FetchRequest,
         version: i16,
     ) -> (Vec<WantedPartition>, Vec<TopicIdPartition>) {
-        let mut wanted = Vec::new();
+        let count = request.topics.iter().map(|topic| topic.partitions.len()).sum();
+        let mut wanted = Vec::with_capacity(count);
         let mut unknown = Vec::new();
         for topic in &request.topics {
             let topic_id = TopicId(topic.topic_id);
@@ -259,6 +257,7 @@ impl Fetch {
                     comparison: Comparison::of(requested),
                     current_leader_epoch: LeaderEpoch(requested.current_leader_epoch),
                     max_bytes: requested.partition_max_bytes,
+                    number: 0,
                 });
             }
         }
@@ -321,13 +320,12 @@ impl Fetch {
         let id = session.session_id();
         let now = self.clock.monotonic();
         let found = wanted.iter().zip(fetched).filter(|(_, fetched)| fetched.is_idle);
-        for (WantedPartition { topic_partition, .. }, _) in found {
-            let number = self.sessions.lock().number(id, topic_partition);
-            if let (Some(number), Ok(partition)) =
-                (number, self.replicas.partition(topic_partition))
-                && idle.watch(number, &partition)
+        for (WantedPartition { topic_partition, number, .. }, _) in found {
+            if self.sessions.lock().contains(id, *number)
+                && let Ok(partition) = self.replicas.partition(topic_partition)
+                && idle.watch(*number, &partition)
             {
-                self.sessions.lock().mark_idle(id, topic_partition, now);
+                self.sessions.lock().mark_idle(id, *number, now);
             }
         }
     }
@@ -348,9 +346,8 @@ impl Fetch {
             || fetched.diverging_epoch.is_some()
             || fetched.preferred_read_replica.is_some();
         let has_records = fetched.size_bytes() > 0;
-        let note = |id| {
-            self.sessions.lock().is_news(id, &wanted.topic_partition, sent, has_records, must_hear)
-        };
+        let note =
+            |id| self.sessions.lock().is_news(id, wanted.number, sent, has_records, must_hear);
         match session {
             Context::Sessionless => true,
             Context::New(id) => {

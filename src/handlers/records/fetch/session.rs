@@ -41,6 +41,8 @@ pub(crate) struct WantedPartition {
     pub current_leader_epoch: LeaderEpoch,
     /// At most this many bytes of this partition.
     pub max_bytes: i32,
+    /// Its number in its session, which [`Sessions::enter`] sets; 0 without one. No number is given twice.
+    pub number: usize,
 }
 
 /// The offsets that the client was last sent for one partition.
@@ -56,8 +58,6 @@ struct SessionPartition {
     sent: Option<SentOffsets>,
     /// Its place in the session's order.
     turn: u64,
-    /// Identifies it for the watch over idle partitions.
-    number: usize,
     /// The time at which an idle partition is served all the same; none if it is not idle.
     idle_until: Option<Monotonic>,
     /// True if it has moved while it was served, perhaps after it was read: then it is not idle.
@@ -70,15 +70,15 @@ struct Session {
     last_used: Monotonic,
     owner: Arc<str>,
     is_replica: bool,
-    /// The partitions to serve, in their order. One that had records goes to the end.
-    order: BTreeMap<u64, TopicPartition>,
+    /// The numbers of the partitions to serve, in their order. One that had records goes to the end.
+    order: BTreeMap<u64, usize>,
     last_turn: u64,
-    entries: BTreeMap<TopicPartition, SessionPartition>,
+    /// By number: a fetch looks each up several times, and names are slow to compare.
+    entries: BTreeMap<usize, SessionPartition>,
     /// The name of each topic id among the entries, and the number of its entries.
     topics: BTreeMap<TopicId, (TopicName, usize)>,
     watch: Arc<IdleWatch>,
-    /// The partitions by their numbers.
-    numbers: BTreeMap<usize, TopicPartition>,
+    numbers: BTreeMap<TopicPartition, usize>,
     last_number: usize,
     /// The idle partitions, by the time at which they are served all the same.
     idle: BTreeSet<(Monotonic, usize)>,
@@ -162,7 +162,7 @@ impl Sessions {
     /// FETCH_SESSION_ID_NOT_FOUND or INVALID_FETCH_SESSION_EPOCH: the client starts a new session.
     pub fn enter(
         &mut self,
-        session_request: SessionRequest,
+        mut session_request: SessionRequest,
         now: Monotonic,
     ) -> Result<Entered, ErrorCode> {
         let is_own = |session: &Session| session.owner == session_request.owner;
@@ -173,7 +173,7 @@ impl Sessions {
             let opened = if session_request.epoch == FINAL_EPOCH {
                 None
             } else {
-                self.open(&session_request, now)
+                self.open(&mut session_request, now)
             };
             let context = opened.map_or(Context::Sessionless, Context::New);
             let idle = opened.and_then(|id| self.sessions.get(&id)?.idle_watch());
@@ -195,11 +195,9 @@ impl Sessions {
             session.put(wanted);
         }
         session.end_idleness(now);
-        let served = session
-            .order
-            .values()
-            .filter_map(|topic_partition| session.entries.get(topic_partition));
-        let wanted = served.map(|entry| entry.wanted.clone()).collect();
+        let served = session.order.values().filter_map(|number| session.entries.get(number));
+        let mut wanted = Vec::with_capacity(session.order.len());
+        wanted.extend(served.map(|entry| entry.wanted.clone()));
         let context = Context::Incremental(session_request.session_id);
         Ok(Entered { context, wanted, idle: session.idle_watch() })
     }
@@ -209,7 +207,7 @@ impl Sessions {
         let session = self.sessions.get(&session)?;
         let (topic, _) = session.topics.get(&id.topic_id)?;
         let name = TopicPartition { topic: topic.clone(), partition: id.partition };
-        (session.entries.get(&name)?.wanted.id == id).then_some(name)
+        (session.entries.get(session.numbers.get(&name)?)?.wanted.id == id).then_some(name)
     }
 
     /// Ends the sessions that their clients have abandoned.
@@ -226,29 +224,29 @@ impl Sessions {
     /// Serves the partitions with these numbers again, as they have moved. Returns those that were idle.
     pub fn wake(&mut self, session: i32, moved: &[usize]) -> Vec<WantedPartition> {
         let Some(session) = self.sessions.get_mut(&session) else { return Vec::new() };
-        let mut woken = Vec::new();
+        let mut woken = Vec::with_capacity(moved.len());
         for number in moved {
             match session.wake(*number) {
-                Some(wanted) => woken.push(wanted),
+                Some(wanted) => woken.push(wanted.clone()),
                 None => session.note_moved(*number),
             }
         }
         woken
     }
 
-    /// The number of a partition, by which a session watches it.
-    pub fn number(&self, session: i32, topic_partition: &TopicPartition) -> Option<usize> {
-        Some(self.sessions.get(&session)?.entries.get(topic_partition)?.number)
+    /// False if a later request has removed the partition with this number, or has ended the session.
+    pub fn contains(&self, session: i32, number: usize) -> bool {
+        self.sessions.get(&session).is_some_and(|session| session.entries.contains_key(&number))
     }
 
     /// Notes that a partition is watched and has nothing new for the reader.
-    pub fn mark_idle(&mut self, session: i32, topic_partition: &TopicPartition, now: Monotonic) {
+    pub fn mark_idle(&mut self, session: i32, number: usize, now: Monotonic) {
         if let Some(session) = self.sessions.get_mut(&session) {
-            session.mark_idle(topic_partition, now);
+            session.mark_idle(number, now);
         }
     }
 
-    fn open(&mut self, session_request: &SessionRequest, now: Monotonic) -> Option<i32> {
+    fn open(&mut self, session_request: &mut SessionRequest, now: Monotonic) -> Option<i32> {
         if session_request.wanted.is_empty() {
             return None;
         }
@@ -275,8 +273,8 @@ impl Sessions {
             last_number: 0,
             idle: BTreeSet::new(),
         };
-        for wanted in &session_request.wanted {
-            session.put(wanted.clone());
+        for wanted in &mut session_request.wanted {
+            wanted.number = session.put(wanted.clone());
         }
         self.sessions.insert(id, session);
         Some(id)
@@ -304,15 +302,13 @@ impl Sessions {
     pub fn is_news(
         &mut self,
         session: i32,
-        topic_partition: &TopicPartition,
+        number: usize,
         sent: SentOffsets,
         has_records: bool,
         has_error: bool,
     ) -> bool {
         let Some(session) = self.sessions.get_mut(&session) else { return true };
-        let Some(entry) = session.entries.get_mut(topic_partition) else {
-            return has_records || has_error;
-        };
+        let Some(entry) = session.entries.get_mut(&number) else { return has_records || has_error };
         let news = has_records || has_error || entry.sent != Some(sent);
         // An error is repeated until it is gone, and the first response after it is news too.
         entry.sent = (!has_error).then_some(sent);
@@ -320,7 +316,7 @@ impl Sessions {
             session.last_turn += 1;
             let before = std::mem::replace(&mut entry.turn, session.last_turn);
             session.order.remove(&before);
-            session.order.insert(session.last_turn, topic_partition.clone());
+            session.order.insert(session.last_turn, number);
         }
         news
     }
@@ -334,13 +330,13 @@ impl Session {
     }
 
     fn forget(&mut self, topic_partition: &TopicPartition) {
-        let Some(entry) = self.entries.remove(topic_partition) else { return };
+        let Some(number) = self.numbers.remove(topic_partition) else { return };
+        let Some(entry) = self.entries.remove(&number) else { return };
         release_topic(&mut self.topics, entry.wanted.id.topic_id);
         self.order.remove(&entry.turn);
-        self.numbers.remove(&entry.number);
-        self.watch.forget(entry.number);
+        self.watch.forget(number);
         if let Some(until) = entry.idle_until {
-            self.idle.remove(&(until, entry.number));
+            self.idle.remove(&(until, number));
         }
     }
 
@@ -363,45 +359,42 @@ impl Session {
     }
 
     /// Serves an idle partition again, and returns it.
-    fn wake(&mut self, number: usize) -> Option<WantedPartition> {
-        let topic_partition = self.numbers.get(&number)?;
-        let entry = self.entries.get_mut(topic_partition)?;
+    fn wake(&mut self, number: usize) -> Option<&WantedPartition> {
+        let entry = self.entries.get_mut(&number)?;
         let until = entry.idle_until.take()?;
         self.idle.remove(&(until, number));
-        self.order.insert(entry.turn, topic_partition.clone());
-        Some(entry.wanted.clone())
+        self.order.insert(entry.turn, number);
+        Some(&entry.wanted)
     }
 
     fn note_moved(&mut self, number: usize) {
-        let topic_partition = self.numbers.get(&number);
-        if let Some(entry) =
-            topic_partition.and_then(|topic_partition| self.entries.get_mut(topic_partition))
-        {
+        if let Some(entry) = self.entries.get_mut(&number) {
             entry.has_moved = true;
         }
     }
 
-    fn mark_idle(&mut self, topic_partition: &TopicPartition, now: Monotonic) {
-        let Some(entry) = self.entries.get_mut(topic_partition) else { return };
+    fn mark_idle(&mut self, number: usize, now: Monotonic) {
+        let Some(entry) = self.entries.get_mut(&number) else { return };
         let has_moved = std::mem::take(&mut entry.has_moved);
         if entry.idle_until.is_none() && !has_moved {
             // The times differ, so that not all partitions are served in one fetch.
-            let share = u32::try_from(entry.number % 64).unwrap_or(0);
+            let share = u32::try_from(number % 64).unwrap_or(0);
             let until = now.plus(IDLE_MAX / 2 + IDLE_MAX / 128 * share);
             entry.idle_until = Some(until);
-            self.idle.insert((until, entry.number));
+            self.idle.insert((until, number));
             self.order.remove(&entry.turn);
         }
     }
 
-    fn put(&mut self, wanted: WantedPartition) {
-        let topic_partition = wanted.topic_partition.clone();
-        if let Some(number) = self.entries.get(&topic_partition).map(|entry| entry.number) {
-            self.wake(number);
-        }
+    /// Adds or changes a partition, and returns its number.
+    fn put(&mut self, mut wanted: WantedPartition) -> usize {
+        let known = self.numbers.get(&wanted.topic_partition).copied();
+        let number = known.unwrap_or(self.last_number + 1);
+        wanted.number = number;
+        self.wake(number);
         let topic = self.topics.entry(wanted.id.topic_id);
-        topic.or_insert_with(|| (topic_partition.topic.clone(), 0)).1 += 1;
-        match self.entries.get_mut(&topic_partition) {
+        topic.or_insert_with(|| (wanted.topic_partition.topic.clone(), 0)).1 += 1;
+        match self.entries.get_mut(&number) {
             Some(entry) => {
                 release_topic(&mut self.topics, entry.wanted.id.topic_id);
                 // Another topic, or a reader that has reached another leader epoch: it may have
@@ -416,21 +409,21 @@ impl Session {
             }
             None => {
                 self.last_turn += 1;
-                self.last_number += 1;
-                let (turn, number) = (self.last_turn, self.last_number);
-                self.order.insert(turn, topic_partition.clone());
-                self.numbers.insert(number, topic_partition.clone());
+                self.last_number = number;
+                let turn = self.last_turn;
+                self.order.insert(turn, number);
+                self.numbers.insert(wanted.topic_partition.clone(), number);
                 let entry = SessionPartition {
                     wanted,
                     sent: None,
                     turn,
-                    number,
                     idle_until: None,
                     has_moved: false,
                 };
-                self.entries.insert(topic_partition, entry);
+                self.entries.insert(number, entry);
             }
         }
+        number
     }
 }
 
@@ -463,7 +456,17 @@ mod tests {
             comparison: None,
             current_leader_epoch: LeaderEpoch::NONE,
             max_bytes: 1000,
+            number: 0,
         }
+    }
+
+    /// The number that a partition gets if its session began with the partitions from 0 on.
+    fn number(partition: i32) -> usize {
+        usize::try_from(partition).unwrap() + 1
+    }
+
+    fn numbered(partition: i32, offset: i64) -> WantedPartition {
+        WantedPartition { number: number(partition), ..wanted(partition, offset) }
     }
 
     fn session_request(
@@ -505,15 +508,21 @@ mod tests {
         let entered = sessions
             .enter(session_request(0, INITIAL_EPOCH, vec![wanted(0, 0), wanted(1, 0)]), now)
             .unwrap();
-        assert_eq!((entered.context, entered.wanted.len()), (Context::New(7), 2));
+        assert_eq!(entered.context, Context::New(7));
+        assert_eq!(entered.wanted, vec![numbered(0, 0), numbered(1, 0)]);
 
         let entered = sessions.enter(session_request(7, 1, vec![wanted(1, 5)]), now).unwrap();
         assert_eq!(entered.context, Context::Incremental(7));
-        assert_eq!(entered.wanted, vec![wanted(0, 0), wanted(1, 5)]);
+        assert_eq!(entered.wanted, vec![numbered(0, 0), numbered(1, 5)]);
 
         let mut forget = session_request(7, 2, vec![]);
         forget.forgotten = vec![TopicPartition::new("t", 0)];
-        assert_eq!(sessions.enter(forget, now).unwrap().wanted, vec![wanted(1, 5)]);
+        assert_eq!(sessions.enter(forget, now).unwrap().wanted, vec![numbered(1, 5)]);
+
+        // A long poll from before must not change what is known of it now.
+        let again = sessions.enter(session_request(7, 3, vec![wanted(0, 9)]), now).unwrap();
+        assert_eq!(again.wanted[1], WantedPartition { number: 3, ..wanted(0, 9) });
+        assert!(sessions.contains(7, 3) && !sessions.contains(7, number(0)));
     }
 
     #[test]
@@ -550,11 +559,10 @@ mod tests {
     #[test]
     fn incremental_fetch_response_has_only_changed_partitions() {
         let mut sessions = Sessions::new(10, 1);
-        let topic_partition = TopicPartition::new("t", 0);
         let first = session_request(0, INITIAL_EPOCH, vec![wanted(0, 0)]);
         sessions.enter(first, Monotonic::default()).unwrap();
         let mut news =
-            |hw, records, error| sessions.is_news(1, &topic_partition, sent(hw), records, error);
+            |hw, records, error| sessions.is_news(1, number(0), sent(hw), records, error);
         assert!(news(5, false, false), "never told before");
         assert!(!news(5, false, false), "told already");
         assert!(news(6, false, false), "the high watermark has moved");
@@ -587,7 +595,7 @@ mod tests {
         let entered = sessions.enter(first, Monotonic::default()).unwrap();
         assert!(entered.idle.is_some());
         for index in 0..2 {
-            sessions.mark_idle(1, &TopicPartition::new("t", index), Monotonic::default());
+            sessions.mark_idle(1, number(index), Monotonic::default());
         }
         sessions
     }
@@ -611,8 +619,7 @@ mod tests {
         let mut sessions = with_idle();
         assert_eq!(served(&mut sessions, 1, vec![], 1), [2]);
         assert_eq!(served(&mut sessions, 2, vec![wanted(1, 5)], 1), [1, 2], "it is wanted anew");
-        let number = sessions.number(1, &TopicPartition::new("t", 0)).unwrap();
-        sessions.sessions[&1].watch.note_moved(number);
+        sessions.sessions[&1].watch.note_moved(number(0));
         assert_eq!(served(&mut sessions, 3, vec![], 1), [0, 1, 2], "it has moved");
 
         let mut sessions = with_idle();
@@ -657,22 +664,21 @@ mod tests {
         assert!(
             sessions.enter(session_request(0, INITIAL_EPOCH, all(3)), now).unwrap().idle.is_none()
         );
-        (0..100).for_each(|index| sessions.mark_idle(1, &TopicPartition::new("t", index), now));
+        (0..100).for_each(|index| sessions.mark_idle(1, number(index), now));
         assert_eq!(served(&mut sessions, 1, vec![wanted(7, 5)], 0), [7]);
-        sessions.mark_idle(1, &TopicPartition::new("t", 7), now);
+        sessions.mark_idle(1, number(7), now);
         assert_eq!(served(&mut sessions, 2, vec![], 0).len(), 1);
     }
 
     #[test]
     fn partition_that_moves_while_it_is_served_does_not_become_idle() {
         let mut sessions = with_idle();
-        let topic_partition = TopicPartition::new("t", 0);
-        let number = sessions.number(1, &topic_partition).unwrap();
-        assert_eq!(sessions.wake(1, &[number]), [wanted(0, 0)]);
+        let number = number(0);
+        assert_eq!(sessions.wake(1, &[number]), [numbered(0, 0)]);
         assert_eq!(sessions.wake(1, &[number]), [], "it is served already");
-        sessions.mark_idle(1, &topic_partition, Monotonic::default());
+        sessions.mark_idle(1, number, Monotonic::default());
         assert_eq!(served(&mut sessions, 1, vec![], 0), [0, 2]);
-        sessions.mark_idle(1, &topic_partition, Monotonic::default());
+        sessions.mark_idle(1, number, Monotonic::default());
         assert_eq!(served(&mut sessions, 2, vec![], 0), [2]);
     }
 }
