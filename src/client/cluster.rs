@@ -359,7 +359,7 @@ impl Cluster {
     }
 }
 
-fn metadata_request(topics: Option<&[TopicName]>, may_create: bool) -> MetadataRequest {
+pub(crate) fn metadata_request(topics: Option<&[TopicName]>, may_create: bool) -> MetadataRequest {
     let named = |topic: &TopicName| MetadataRequestTopic {
         name: Some(topic.as_str().into()),
         ..Default::default()

@@ -12,20 +12,22 @@ use crate::groups::offsets::Offsets;
 use crate::log_offsets::{LogPoint, request};
 use ottla_protocol::messages::list_offsets::{ListOffsetsRequest, ListOffsetsResponse};
 use ottla_protocol::own::offset_lookups::{
-    ABORTED, COMMITTED, LATER, NO_RECORD, OPEN, OffsetLookup,
+    ABORTED, COMMITTED, LATER, NO_RECORD, OPEN, OffsetLookup, UNKNOWN,
 };
 use ottla_types::{ErrorCode, Offset, TimestampMs, TopicPartition};
 
 /// The place of a record.
 pub type Position = (TopicPartition, Offset);
 
-/// Why consumers with `read_committed` do not get a record.
+/// Why consumers with `read_committed` do not, or may not, get a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Withheld {
     /// Its transaction is aborted.
     Aborted,
     /// Its transaction is still open.
     Uncommitted,
+    /// Its leader does not tell, or no longer has it.
+    Unknown,
 }
 
 impl Withheld {
@@ -33,6 +35,7 @@ impl Withheld {
         match self {
             Withheld::Aborted => "aborted",
             Withheld::Uncommitted => "uncommitted",
+            Withheld::Unknown => "unknown",
         }
     }
 }
@@ -193,7 +196,8 @@ impl Lookup {
             ABORTED => Some((position, Some(Withheld::Aborted))),
             OPEN => Some((position, Some(Withheld::Uncommitted))),
             COMMITTED => Some((position, None)),
-            _ => None,
+            NO_RECORD => None,
+            _ => Some((position, Some(Withheld::Unknown))),
         });
         known.collect()
     }
@@ -212,6 +216,7 @@ impl Lookup {
                 }
                 let partition = TopicPartition::new(&*topic.name, found.partition_index);
                 let answers = lookups.remove(&partition).unwrap_or_default();
+                let answers = answers.into_iter().chain(std::iter::repeat(UNKNOWN));
                 for (offset, answer) in
                     self.pending.remove(&partition).into_iter().flatten().zip(answers)
                 {
@@ -224,5 +229,25 @@ impl Lookup {
             }
         }
         outcome
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ottla_protocol::messages::list_offsets::ListOffsetsTopicResponse;
+
+    #[test]
+    fn record_does_not_pass_for_committed_if_its_leader_tells_nothing() {
+        let position = (TopicPartition::new("t", 0), Offset(7));
+        let mut lookup = Lookup::of([position.clone()]);
+        let topic =
+            ListOffsetsTopicResponse { name: "t".into(), partitions: vec![Default::default()] };
+        assert!(
+            lookup
+                .settle(ListOffsetsResponse { topics: vec![topic], ..Default::default() })
+                .is_ok()
+        );
+        assert_eq!(lookup.withheld(), BTreeMap::from([(position, Some(Withheld::Unknown))]));
     }
 }

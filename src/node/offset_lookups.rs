@@ -54,7 +54,12 @@ impl Lookups {
                 _ => COMMITTED,
             })
         };
-        offsets.iter().map(|at| self.answer(log, Offset(*at), &mut outcome)).collect()
+        let each = offsets.iter().map(|at| {
+            let answer = self.answer(log, Offset(*at), &mut outcome);
+            // Afterwards: the log forgets an aborted transaction with its records.
+            if Offset(*at) < log.log_start_offset() { UNKNOWN } else { answer }
+        });
+        each.collect()
     }
 
     fn answer(

@@ -118,7 +118,7 @@ def both_directions(prefix: str, serializer, deserializer, values: list, typed: 
 
     lines = "".join(json.dumps(it) + "\n" for it in typed)
     produce = partial(tools.run, "console-producer", "--topic", topic, "--value-schema", f"{topic}-value")
-    produce("--json-encoding", "readable", stdin=lines)
+    produce("--json-encoding", "readable", stdin="\ufeff" + lines.replace("\n", "\r\n\r\n"))
     for line in lines.splitlines():
         tools.api(f"topics/{topic}/messages", {"value": {"encode": {"json": line, "schema_id": decoded[0]["schema_id"]}}})
     produce("--json-encoding", "standard", stdin="".join(it["json"] + "\n" for it in decoded))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::world::log_directory;
 use ottla_log::{AppendOrigin, Log};
 use ottla_node::offset_lookups::Lookups;
-use ottla_protocol::own::offset_lookups::{ABORTED, COMMITTED, LATER, NO_RECORD, OPEN};
+use ottla_protocol::own::offset_lookups::{ABORTED, COMMITTED, LATER, NO_RECORD, OPEN, UNKNOWN};
 use ottla_record::{BatchBuilder, EndTransactionMarker};
 use ottla_storage::{MemoryCatalog, MemoryDisk};
 use ottla_topic_config::TopicConfig;
@@ -60,6 +60,16 @@ fn outcome_is_that_of_the_records_own_transaction_also_behind_an_open_one() {
         outcomes(),
         [COMMITTED, ABORTED, ABORTED, COMMITTED, COMMITTED, COMMITTED, NO_RECORD]
     );
+}
+
+#[tokio::test]
+async fn deleted_record_does_not_get_the_outcome_of_the_next() {
+    let log = log();
+    append(&log, Some(1), &[1]);
+    end(&log, 1, false);
+    append(&log, None, &[1]);
+    log.advance_log_start(Offset(2)).await.unwrap();
+    assert_eq!(Lookups::default().outcomes(&log, &[0, 2]), [UNKNOWN, COMMITTED]);
 }
 
 #[test]

@@ -264,13 +264,23 @@ impl Sending {
                 Ok(None) => break Ok(()),
                 Err(error) => break Err(anyhow::Error::new(error).context("cannot read stdin")),
             };
-            let Input::Line(line) = line else {
+            let Input::Line(mut line) = line else {
                 let most = self.most_bytes;
                 progress
                     .failed(number, &format!("it is longer than max.request.size ({most} bytes)"));
                 continue;
             };
             progress.read(&line);
+            // Without a schema these bytes are sent, as by Kafka's tool.
+            if self.value_encoder.is_some() {
+                if let Some(rest) = line.strip_prefix("\u{feff}".as_bytes()).filter(|_| number == 1)
+                {
+                    line = line.slice_ref(rest);
+                }
+                if line.trim_ascii().is_empty() {
+                    continue;
+                }
+            }
             if let Some(doubt) = doubt_about(&line).filter(|_| number == 1) {
                 eprintln!("WARN {doubt}");
             }

@@ -89,6 +89,17 @@ struct Decoded {
     readable: Option<String>,
 }
 
+/// An import would commit the record, so a doubt is refused.
+fn is_withheld(transaction: Option<&str>) -> Result<bool, String> {
+    match transaction {
+        None => Ok(false),
+        Some("aborted" | "uncommitted") => Ok(true),
+        Some(_) => Err("it is not known whether its transaction was aborted. Export again when no broker runs 0.3.0; \
+                        or remove `transaction` to import it anyway"
+            .to_owned()),
+    }
+}
+
 fn bytes(data: Option<Data>) -> Result<Option<Bytes>, String> {
     match data {
         None => Ok(None),
@@ -132,7 +143,7 @@ fn json_lines(text: &str, mut take: impl FnMut(Row) -> Result<(), String>) -> Re
                 key: bytes(line.key)?,
                 value: bytes(line.value)?,
                 headers: headers(line.headers)?,
-                is_withheld: line.transaction.is_some(),
+                is_withheld: is_withheld(line.transaction.as_deref())?,
             })
         };
         read().map_err(|fault| format!("line {number}: {fault}"))?;
@@ -227,7 +238,7 @@ fn row<'a>(line: u64, cell: impl Fn(&str) -> Option<&'a str>) -> Result<Row, Str
             pairs.map_err(|error| format!("the headers: {error}"))?.unwrap_or_default(),
         )?,
         decoded: ["key_decoded", "value_decoded"].map(|name| given(name).map(str::to_owned)),
-        is_withheld: given("transaction").is_some(),
+        is_withheld: is_withheld(given("transaction"))?,
     })
 }
 

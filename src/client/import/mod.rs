@@ -179,7 +179,13 @@ mod tests {
         Import::read(
             file.as_bytes(),
             options,
-            TopicRules::new(2, config, Arc::new(registry), TimestampMs(10_000), false),
+            TopicRules::new(
+                (2, config("offline").map(|_| PartitionId(1)).into_iter().collect()),
+                config,
+                Arc::new(registry),
+                TimestampMs(10_000),
+                false,
+            ),
         )
     }
 
@@ -218,6 +224,8 @@ mod tests {
                 "its timestamp",
                 true,
             ),
+            ("partition,value\n1,a", ("offline", ""), "partition 1 has no leader", false),
+            ("value,transaction\na,unknown", ("", ""), "it is not known whether", false),
             ("value\na", ("cleanup.policy", "compact"), "it has no key", false),
             ("value\nabc", ("max.message.bytes", "62"), "it is larger", false),
             (

@@ -1,23 +1,29 @@
 //! What a topic demands of records. An import checks that first, so that it does not end half way.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, metadata_request};
 use crate::error::ClientFailure;
 use crate::options::ProducerOptions;
 use crate::producer::ProducerRecord;
+use ottla_protocol::messages::metadata::{MetadataRequest, MetadataResponse};
 use ottla_record::{Compression, HEADER_BYTES, Header};
 use ottla_schema::Notation;
 use ottla_schema::framing::{KEY_HEADER, VALUE_HEADER};
 use ottla_schema::reader::Reader;
 use ottla_schema::registry::Registry;
 use ottla_types::text::count;
-use ottla_types::{TimestampMs, TopicName};
+use ottla_types::{ErrorCode, PartitionId, TimestampMs, TopicName};
+
+/// The bit of Write among a topic's authorized operations.
+const MAY_WRITE: i32 = 1 << 4;
 
 /// The rules of a topic, and what the records that were checked have shown.
 #[derive(Debug)]
 pub struct TopicRules {
     partitions: usize,
+    offline: BTreeSet<PartitionId>,
     max_bytes: Option<usize>,
     needs_keys: bool,
     /// The timestamps that the topic takes, and the oldest that its retention keeps.
@@ -38,7 +44,10 @@ impl TopicRules {
     ) -> Result<TopicRules, ClientFailure> {
         // The client may know a deleted topic of this name.
         cluster.refresh(Some(std::slice::from_ref(topic)), false).await?;
-        let partitions = cluster.topic(topic, false).await?.partitions.len();
+        let partitions = cluster.topic(topic, false).await?.partitions;
+        let offline = partitions.iter().filter(|(_, it)| it.leader.is_none());
+        let partitions = (partitions.len(), offline.map(|(index, _)| *index).collect());
+        check_may_write(cluster, topic).await?;
         let configs =
             cluster.describe_topic_configs(std::slice::from_ref(topic)).await.unwrap_or_default();
         let config =
@@ -53,7 +62,7 @@ impl TopicRules {
     }
 
     pub(super) fn new<'a>(
-        partitions: usize,
+        (partitions, offline): (usize, BTreeSet<PartitionId>),
         config: impl Fn(&str) -> Option<&'a str>,
         registry: Arc<Registry>,
         now: TimestampMs,
@@ -69,6 +78,7 @@ impl TopicRules {
             span("message.timestamp.after.max.ms").map_or(i64::MAX, |ms| now.0.saturating_add(ms));
         TopicRules {
             partitions,
+            offline,
             max_bytes: config("max.message.bytes")
                 .and_then(|it| it.parse().ok())
                 .filter(|_| !compresses),
@@ -94,6 +104,11 @@ impl TopicRules {
             return Err(format!(
                 "the topic has no partition {index}; add partitions, or import by key"
             ));
+        }
+        if let Some(index) =
+            record.partition.map_or(self.offline.first(), |it| self.offline.get(&it))
+        {
+            return Err(format!("partition {index} has no leader; try again when it has one"));
         }
         if self.needs_keys && record.key.is_none() {
             return Err("it has no key, and the topic is compacted".to_owned());
@@ -139,8 +154,27 @@ impl TopicRules {
             [self.expired, self.without_schema].map(|it| (it > 0).then(|| count(it, "record")));
         let warnings = [
             expired.map(|it| format!("retention may soon delete {it}, by their timestamps: raise retention.ms, or import with new timestamps")),
-            without_schema.map(|it| format!("the schema id of {it} is not in this cluster's registry, or you may not read it")),
+            without_schema.map(|it| format!("the schema id of {it} is not in this cluster's registry, or you may not read it: the bytes are imported, and edits to the decoded JSON are not")),
         ];
         warnings.into_iter().flatten().reduce(|one, next| format!("{one}; {next}"))
     }
+}
+
+/// Else a dry run would pass, and the import would fail for a right on the cluster.
+async fn check_may_write(cluster: &Cluster, topic: &TopicName) -> Result<(), ClientFailure> {
+    let request = MetadataRequest {
+        include_topic_authorized_operations: true,
+        ..metadata_request(Some(std::slice::from_ref(topic)), false)
+    };
+    let check = |response: MetadataResponse| {
+        let mut told = response.topics.iter().map(|it| it.topic_authorized_operations);
+        match told.any(|operations| operations >= 0 && operations & MAY_WRITE == 0) {
+            true => Err(ClientFailure::Refused {
+                code: ErrorCode::TopicAuthorizationFailed,
+                message: Some(format!("an import needs Write on the topic {topic}")),
+            }),
+            false => Ok(()),
+        }
+    };
+    cluster.call_any(&request, "the rights on the topic", check).await
 }

@@ -19,6 +19,7 @@ use ottla_record::Header;
 use ottla_record::delay::{due_of, is_delay_header};
 use ottla_schema::framing::{KEY_HEADER, VALUE_HEADER};
 use ottla_schema::reader::Reader;
+use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::{Offset, TimestampMs, TopicPartition};
 
 /// The most bytes shown of each key, value and header in a list of messages.
@@ -47,6 +48,7 @@ pub(super) struct Message {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delay: Option<Box<MessageDelay>>,
     /// Only if its transaction is `aborted`, or `uncommitted` so far. Consumers with `read_committed` do not get it.
+    /// `unknown` if its leader does not tell.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub transaction: Option<&'static str>,
     /// True if it lacks its key, value and headers.
@@ -95,10 +97,11 @@ pub(super) struct Data {
     encode: Option<Box<Typed>>,
 }
 
-/// Converts a record that a client wants to write.
+/// Converts a record that a client wants to write. The user needs Write on `topic` for that.
 pub(super) fn content_of(
     node: &Node,
     rights: &UserRights,
+    topic: &str,
     (key, value): (Option<Data>, Option<Data>),
     headers: Vec<(String, Option<Data>)>,
 ) -> Result<Content, ApiError> {
@@ -108,6 +111,8 @@ pub(super) fn content_of(
     let headers = headers.into_iter().map(header).collect::<Result<Vec<_>, ApiError>>()?;
     let field = |part: &str, data: Data, header| match data {
         Data { encode: Some(typed), text: None, base64: None, .. } => {
+            // A refusal names the schema's fields.
+            rights.require(Operation::Write, ResourceType::Topic, topic)?;
             let encoded =
                 typed.encode(node, rights, Header::last_value(&headers, header).map(|it| &**it));
             encoded.map_err(|error| ApiError {
@@ -130,11 +135,9 @@ pub(super) async fn mark_transactions(
 ) -> Result<(), ApiError> {
     let position = |it: &Message| (TopicPartition::new(topic, it.partition), Offset(it.offset));
     let withheld = cluster.withheld(messages.iter().map(position).collect::<Vec<_>>()).await?;
-    if withheld.values().any(Option::is_some) {
-        for message in messages {
-            message.transaction =
-                withheld.get(&position(message)).and_then(|it| it.map(Withheld::name));
-        }
+    for message in messages {
+        let found = withheld.get(&position(message)).copied();
+        message.transaction = found.unwrap_or(Some(Withheld::Unknown)).map(Withheld::name);
     }
     Ok(())
 }

@@ -357,7 +357,7 @@ async fn produce(
 ) -> Result<Json<Written>, ApiError> {
     node.partitions(rights, name, message.partition)?;
     node.within_quota(rights, ApiKey::Produce).await?;
-    let content = content_of(node, rights, (message.key, message.value), message.headers)?;
+    let content = content_of(node, rights, name, (message.key, message.value), message.headers)?;
     let timestamp = node.clock.stamp_time();
     let record = ProducerRecord {
         partition: message.partition.map(PartitionId),

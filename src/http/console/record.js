@@ -38,9 +38,10 @@ export const readable = ({ decoded, decoded_beginning: beginning }) => decoded?.
 const WITHHELD = {
   aborted: ['bad', 'Its transaction was aborted. Consumers with read_committed never get this message.'],
   uncommitted: ['warn', 'Its transaction was open when this was read. Consumers with read_committed get it only after a commit.'],
+  unknown: ['warn', 'Its leader does not tell whether a transaction has aborted this message. Ottla 0.3.0 never does.'],
 };
 /** The mark of a message whose transaction is not committed. */
-export const outcome = ({ transaction }) => transaction && [badge(transaction, WITHHELD[transaction][0]), ' '];
+export const outcome = ({ transaction }) => transaction && [badge(transaction === 'unknown' ? 'transaction unknown' : transaction, WITHHELD[transaction][0]), ' '];
 
 /** A line of it for a list; what was searched is in it, if it is found there. */
 export function preview(data, find, where) {

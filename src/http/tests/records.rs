@@ -1,6 +1,7 @@
 //! Tests the order of a search over many partitions, and records with schemas.
 
 use super::*;
+use ottla_security::acl::{Operation, ResourceType};
 
 impl Served {
     async fn create(&self, name: &str, partitions: i32) {
@@ -98,5 +99,30 @@ async fn typed_value_is_stored_shown_and_found_by_its_schema() {
     }
     let far = served.matches("t", "query=needle").await;
     assert!(far[0]["excerpt"]["text"].as_str().unwrap().ends_with("x needle\"}}"), "{far:?}");
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn refusal_of_a_typed_value_names_the_schemas_fields_only_to_a_writer() {
+    let served = Served::start_with(users::RESTRICTED).await;
+    served.with_user("root", &[(Operation::All, ResourceType::Topic, "*")]).await;
+    served.with_user("reader", &[(Operation::Read, ResourceType::Topic, "t")]).await;
+    let topic = json!({"name": "t", "partitions": 1});
+    assert_eq!(served.send_as("root", "POST /api/v1/topics", &topic).await.0, 201);
+    let schema =
+        json!({"type": "record", "name": "Pay", "fields": [{"name": "salary", "type": "int"}]});
+    let schema = json!({"schema": schema.to_string()});
+    assert_eq!(served.send_as("root", "POST /subjects/hr/versions", &schema).await.0, 200);
+    let record = json!({"value": {"encode": {"schema_id": 1, "json": "{}"}}});
+    let redrive = json!({"letter": "0:0", "record": record});
+    for (user, request, body, is_told) in [
+        ("root", "POST /api/v1/topics/t/messages", &record, true),
+        ("reader", "POST /api/v1/topics/t/messages", &record, false),
+        ("reader", "POST /api/v1/queues/g/redrive", &redrive, false),
+    ] {
+        let (status, response) = served.send_as(user, request, body).await;
+        assert_eq!(response.contains("salary"), is_told, "{user} {request}: {response}");
+        assert_eq!(status, if is_told { 400 } else { 403 }, "{response}");
+    }
     served.stop().await;
 }

@@ -73,10 +73,11 @@ impl Logical {
             }
             (Logical::Temporal(temporal), _)
                 if notation == Notation::Readable
-                    && shape::whole_number(value).is_some_and(|it| temporal.text(it).is_none()) =>
+                    && shape::whole_number(value)
+                        .is_some_and(|it| is_unlikely(temporal.text(it), it)) =>
             {
                 return Err(
-                    "this number is out of range; write the date or time in quotes".to_owned()
+                    "this number is out of range, or in another unit; write the date or time in quotes".to_owned()
                 );
             }
             (Logical::Uuid, Document::Text(text)) => match (Uuid::try_parse(text), kind) {
@@ -111,7 +112,9 @@ impl Logical {
             Logical::Decimal { scale, .. } => Decimal::stored(&bytes, scale),
             _ => big_decimal(&bytes),
         });
-        if notation == Notation::Standard || (notation == Notation::Either && !may_be_typed(text)) {
+        // An empty text is a blank cell: Java writes no decimal without bytes.
+        let is_untyped = !text.is_empty() && !may_be_typed(text);
+        if notation == Notation::Standard || (notation == Notation::Either && is_untyped) {
             let checked = as_bytes.map_or(Ok(()), |decimal| self.check_precision(&decimal));
             return checked.map(|()| true).map_err(|fault| format!("as Avro's bytes, {fault}"));
         }
@@ -150,6 +153,11 @@ pub fn is_marked_as_standard(json: &str) -> bool {
     unpaired
         .filter_map(|rest| u8::from_str_radix(rest.get(..2)?, 16).ok())
         .any(|code| is_never_escaped(code.into()))
+}
+
+/// True if a count has no readable `text`, or is a timestamp in a coarser unit than its type's: that lands in 1970.
+fn is_unlikely(text: Option<String>, count: i64) -> bool {
+    text.is_none_or(|it| count != 0 && it.starts_with("1970-01-") && it.contains('T'))
 }
 
 fn may_be_typed(text: &str) -> bool {

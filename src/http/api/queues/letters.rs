@@ -264,6 +264,8 @@ async fn mark_transactions(cluster: &Cluster, letters: &mut [LetterView]) {
     let withheld = cluster.withheld_now(positions, MARKS_TIME).await;
     for letter in letters {
         let found = position(letter).and_then(|it| *withheld.get(&it)?);
+        // A source record is often deleted long before its letter.
+        let found = found.filter(|it| *it != Withheld::Unknown);
         if let Some(message) = &mut letter.message {
             message.transaction = found.map(Withheld::name);
         }

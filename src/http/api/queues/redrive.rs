@@ -82,18 +82,15 @@ pub(in crate::api) struct RedriveOfQueue {
 }
 
 impl EditedRecord {
-    fn edit(self, node: &Node, rights: &UserRights) -> Result<Edit, ApiError> {
+    fn edit(self, node: &Node, rights: &UserRights, ledger: &str) -> Result<Edit, ApiError> {
         let Content { key, value, headers } =
-            content_of(node, rights, (self.key, self.value), self.headers)?;
+            content_of(node, rights, ledger, (self.key, self.value), self.headers)?;
         Ok(Edit { key: Some(key), value: Some(value), headers: Some(headers), ..Edit::default() })
     }
 }
 
 impl NewRedrive {
-    fn read(
-        self,
-        edit: impl FnOnce(EditedRecord) -> Result<Edit, ApiError>,
-    ) -> Result<(Extent, LetterFilter, Redrive), ApiError> {
+    fn read(self) -> Result<(Extent, LetterFilter, Redrive, Option<EditedRecord>), ApiError> {
         let (extent, filter) = match (self.letter, self.search, self.all) {
             (Some(letter), None, false) => {
                 (Extent::One(letter_id(&letter)?), LetterFilter::with_redriven(self.again))
@@ -114,12 +111,12 @@ impl NewRedrive {
             given.map_or(Some(default), NonZeroU32::new).ok_or_else(zero)
         };
         let redrive = Redrive {
-            edit: self.record.map(edit).transpose()?.unwrap_or_default(),
+            edit: Edit::default(),
             rate: positive("rate", self.rate, DEFAULT_RATE)?,
             max_redrives: positive("max_redrives", self.max_redrives, DEFAULT_MAX_REDRIVES)?,
             executes: self.execute,
         };
-        Ok((extent, filter, redrive))
+        Ok((extent, filter, redrive, self.record))
     }
 }
 
@@ -148,11 +145,14 @@ pub(in crate::api) async fn begin(
 ) -> Result<Json<RedriveView>, ApiError> {
     let trusts_source = wanted.trust_source;
     let is_text = |data: &Option<Data>| data.as_ref().is_some_and(Data::is_text);
+    let (extent, filter, mut redrive, record) = wanted.read()?;
     let typed =
-        wanted.record.as_ref().map(|it| Typed { key: is_text(&it.key), value: is_text(&it.value) });
-    let (extent, filter, redrive) = wanted.read(|record| record.edit(&node, &rights))?;
+        record.as_ref().map(|it| Typed { key: is_text(&it.key), value: is_text(&it.value) });
     let reservation = node.memory.scan(&rights).await?;
     let (mut scan, mut rights) = scan(&node, rights, &id, (extent, &filter)).await?;
+    if let Some(record) = record {
+        redrive.edit = record.edit(&node, &rights, scan.ledger_topic())?;
+    }
     scan.encode_edits(node.schemas.reader(), typed.unwrap_or_default());
     if trusts_source {
         scan.trust_sources();
@@ -272,11 +272,7 @@ mod tests {
             (json!({"search": {}}), false),
         ] {
             let wanted = serde_json::from_value::<NewRedrive>(body.clone());
-            assert_eq!(
-                wanted.is_ok_and(|it| it.read(|_| Ok(Edit::default())).is_ok()),
-                is_valid,
-                "{body}"
-            );
+            assert_eq!(wanted.is_ok_and(|it| it.read().is_ok()), is_valid, "{body}");
         }
     }
 }
