@@ -81,7 +81,7 @@ fn value_that_does_not_fit_or_may_mean_two_things_is_refused_with_its_field() {
         (WIDE, Either, r#""£5""#, "write the amount like"),
         (WIDE, Either, r#""1.5""#, "write the amount like"),
         (WIDE, Either, r#""19.99\r""#, "write the amount like"),
-        (MONEY, Either, r#""""#, "the amount"),
+        (MONEY, Either, r#""""#, "is written like"),
         (DATE, Readable, "20270131", "out of range"),
         (
             r#"{"type":"long","logicalType":"timestamp-millis"}"#,
