@@ -2,7 +2,7 @@
 //! `consumer-groups`.
 //!
 //! - [`args`]: the flags and their valid combinations
-//! - [`describe`]: Kafka's tables; [`queue`]: a group as a queue
+//! - [`describe`]: Kafka's tables; [`json`]: the same for scripts; [`queue`]: a group as a queue
 //! - [`change`]: resets and deletes
 //! - [`sleepers`]: records that wait for a time; [`times`]: times as text
 

@@ -167,8 +167,8 @@ async fn check_may_write(cluster: &Cluster, topic: &TopicName) -> Result<(), Cli
         ..metadata_request(Some(std::slice::from_ref(topic)), false)
     };
     let check = |response: MetadataResponse| {
-        let mut told = response.topics.iter().map(|it| it.topic_authorized_operations);
-        match told.any(|operations| operations >= 0 && operations & MAY_WRITE == 0) {
+        let mut reported = response.topics.iter().map(|it| it.topic_authorized_operations);
+        match reported.any(|operations| operations >= 0 && operations & MAY_WRITE == 0) {
             true => Err(ClientFailure::Refused {
                 code: ErrorCode::TopicAuthorizationFailed,
                 message: Some(format!("an import needs Write on the topic {topic}")),

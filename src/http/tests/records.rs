@@ -115,14 +115,14 @@ async fn refusal_of_a_typed_value_names_the_schemas_fields_only_to_a_writer() {
     assert_eq!(served.send_as("root", "POST /subjects/hr/versions", &schema).await.0, 200);
     let record = json!({"value": {"encode": {"schema_id": 1, "json": "{}"}}});
     let redrive = json!({"letter": "0:0", "record": record});
-    for (user, request, body, is_told) in [
+    for (user, request, body, is_named) in [
         ("root", "POST /api/v1/topics/t/messages", &record, true),
         ("reader", "POST /api/v1/topics/t/messages", &record, false),
         ("reader", "POST /api/v1/queues/g/redrive", &redrive, false),
     ] {
         let (status, response) = served.send_as(user, request, body).await;
-        assert_eq!(response.contains("salary"), is_told, "{user} {request}: {response}");
-        assert_eq!(status, if is_told { 400 } else { 403 }, "{response}");
+        assert_eq!(response.contains("salary"), is_named, "{user} {request}: {response}");
+        assert_eq!(status, if is_named { 400 } else { 403 }, "{response}");
     }
     served.stop().await;
 }
