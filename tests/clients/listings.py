@@ -80,8 +80,12 @@ LISTINGS: dict[str, object] = {
 }
 # They can follow what happens, so each event is a line.
 JSON_LINES = {"audit", "timeline"}
-# The node has listeners without TLS.
-STATUS = {"health --security": 1}
+STATUS = {
+    # The node has listeners without TLS.
+    "health --security": 1,
+    # This member has sent no description of its topology.
+    "streams-groups --describe --group {streams} --topology": 1,
+}
 
 
 def has(found: object, part: object, named: Callable[[str], str]) -> bool:

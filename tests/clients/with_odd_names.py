@@ -1,19 +1,21 @@
 """Clients choose names. Whatever is in them, no tool lets it control the terminal or begin a line, and --json keeps it exactly."""
 
+import os
+import pty
 import re
+import subprocess
 from functools import partial
 
-from launcher import scratch
+from launcher import binary, scratch
 from listings import LISTINGS, STATUS, check_each, check_json
 from named_tests import run_tests
 from populated import Populated
+from waiting import PATIENCE_S
 
 # Besides ESC and line ends: the one-letter form of ESC [, and the mark that turns text around.
 CONTROLS = "\x1b[31m\x9b\u202e'\";\r\nFORGED"
 # A record's own lines are shown, but indented.
 UNSAFE = re.compile(r"[\x1b\x9b\u202e\r]|^FORGED", re.MULTILINE)
-# This member has sent no description of its topology.
-TEXT_STATUS = STATUS | {"streams-groups --describe --group {streams} --topology": 1}
 # Reports of changes, and refusals. They run in this order. Each prints a name.
 OTHERS = [
     *(f"{tool} --describe --group {{unknown}}" for tool in ("consumer-groups", "share-groups", "streams-groups")),
@@ -59,9 +61,24 @@ def expect_safe(text: str) -> None:
     assert not places, places
 
 
+def in_a_terminal(node: Populated, command: str) -> str:
+    """What the screen gets. It must fit into the terminal's buffer."""
+    screen, terminal = pty.openpty()
+    with open(screen, "rb", buffering=0) as shown, open(terminal, "wb") as out:
+        env = os.environ | {"OTTLA_BOOTSTRAP_SERVER": node.bootstrap}
+        subprocess.run([binary(), *map(str, node.words(command))], stdout=out, env=env, timeout=PATIENCE_S, check=True)
+        return shown.read(4096).decode().replace("\r\n", "\n")
+
+
 def check_text(node: Populated, command: str) -> None:
+    # A pipe gets a schema as it is, so that it can be registered again.
+    if command in LISTINGS and command.startswith("schemas show"):
+        shown = in_a_terminal(node, command)
+        assert "FORGED" in shown, shown
+        expect_safe(shown)
+        return
     done = node.attempt(*node.words(command))
-    assert command not in LISTINGS or done.returncode == TEXT_STATUS.get(command, 0), done
+    assert command not in LISTINGS or done.returncode == STATUS.get(command, 0), done
     assert command in LISTINGS or "FORGED" in done.stdout + done.stderr, done
     expect_safe(f"{done.stdout}\n{done.stderr}")
 
