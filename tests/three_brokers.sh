@@ -63,7 +63,8 @@ finish() {
       [ -e "$said" ] || continue
       echo "--- $(basename "$said" .failed) FAILED"
       # A browser's error begins with what was expected, and ends with the whole page.
-      if [ "$(wc -l <"$said")" -le 100 ]; then cat "$said"; else head -n 60 "$said"; echo ...; tail -n 40 "$said"; fi
+      # Indented, or scripts/steady.py would take a program's own failed tests for programs.
+      if [ "$(wc -l <"$said")" -le 100 ]; then cat "$said"; else head -n 60 "$said"; echo ...; tail -n 40 "$said"; fi | sed 's/^/  /'
     done
   fi
   rm -rf "$work"
