@@ -55,7 +55,11 @@ impl Lookups {
             })
         };
         let each = offsets.iter().map(|at| {
-            let answer = self.answer(log, Offset(*at), &mut outcome);
+            let answer = self.answer(log, Offset(*at), |it, at| match outcome(it, at) {
+                // The store may answer next time, or the next leader.
+                Err(ReadError::Remote(_)) => Ok(LATER),
+                found => found,
+            });
             // Afterwards: the log forgets an aborted transaction with its records.
             if Offset(*at) < log.log_start_offset() { UNKNOWN } else { answer }
         });

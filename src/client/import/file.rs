@@ -94,8 +94,8 @@ fn is_withheld(transaction: Option<&str>) -> Result<bool, String> {
     match transaction {
         None => Ok(false),
         Some("aborted" | "uncommitted") => Ok(true),
-        Some(_) => Err("it is not known whether its transaction was aborted. Export again when no broker runs 0.3.0; \
-                        or remove `transaction` to import it anyway"
+        Some(_) => Err("it is not known whether its transaction was aborted. It was deleted during the export, or a \
+                        broker ran 0.3.0. Export again, or remove `transaction` to import it anyway"
             .to_owned()),
     }
 }

@@ -6,7 +6,7 @@ use super::*;
 use ottla_protocol::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
-use ottla_security::acl::{Acl, Operation, ResourceType};
+use ottla_security::acl::{Acl, Operation, Permission, ResourceType};
 
 const LIST: &str = "GET /api/v1/queues/g/letters";
 const REDRIVE: &str = "POST /api/v1/queues/g/redrive";
@@ -95,6 +95,31 @@ async fn letters_are_read_and_sent_back_with_the_users_rights() {
             found == status && response.contains(says),
             "{user}: {request}: {found} {response}"
         );
+    }
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn refused_edit_names_no_field_to_a_user_who_is_denied_the_schemas() {
+    let served = Served::start_with(RESTRICTED).await;
+    let cluster = (Operation::All, ResourceType::Cluster, Acl::CLUSTER);
+    let all = |kind| (Operation::All, kind, Acl::ANY);
+    for user in ["admin", "denied"] {
+        served
+            .with_user(user, &[cluster, all(ResourceType::Topic), all(ResourceType::Group)])
+            .await;
+    }
+    let schemas = (Operation::Read, ResourceType::Topic, "_schemas");
+    served.with_acls("denied", Permission::Deny, &[schemas]).await;
+    served.with_letters(&["t"]).await;
+    let schema =
+        json!({"type": "record", "name": "Pay", "fields": [{"name": "bonus", "type": "int"}]});
+    let schema = json!({"schema": schema.to_string()});
+    assert_eq!(served.send_as("admin", "POST /subjects/t-value/versions", &schema).await.0, 200);
+    let edit = json!({"letter": "0:0", "record": {"value": {"text": "{}"}}});
+    for (user, is_named) in [("admin", true), ("denied", false)] {
+        let (status, response) = served.send_as(user, REDRIVE, &edit).await;
+        assert_eq!((status, response.contains("bonus")), (200, is_named), "{user}: {response}");
     }
     served.stop().await;
 }

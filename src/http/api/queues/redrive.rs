@@ -24,6 +24,7 @@ use ottla_client::dead_letters::letter::{Content, Edit, Typed};
 use ottla_client::dead_letters::redrive::{DEFAULT_MAX_REDRIVES, DEFAULT_RATE, Redrive};
 use ottla_client::dead_letters::scan::{Extent, Scan};
 use ottla_client::memory::Reservation;
+use ottla_schema::reader::Reader;
 use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::ErrorCode;
 
@@ -153,7 +154,9 @@ pub(in crate::api) async fn begin(
     if let Some(record) = record {
         redrive.edit = record.edit(&node, &rights, scan.ledger_topic())?;
     }
-    scan.encode_edits(node.schemas.reader(), typed.unwrap_or_default());
+    // A refusal names the schema's fields.
+    let registry = rights.refuse_denied_schemas().map(|()| node.schemas.view()).unwrap_or_default();
+    scan.encode_edits(Reader::new(registry), typed.unwrap_or_default());
     if trusts_source {
         scan.trust_sources();
     }
