@@ -37,6 +37,7 @@ use ottla_node::schemas::Schemas;
 use ottla_node::security::Entrances;
 use ottla_node::security::http_authenticator::HttpAuthenticator;
 use ottla_protocol::ApiKey;
+use ottla_schema::registry::Registry;
 use ottla_types::{Clock, NodeId, watch};
 
 /// The most streams on all connections together. Each may have a consumer of its own.
@@ -216,6 +217,12 @@ impl Node {
     /// and for overviews of the whole cluster, of which a route shows only what its user may see.
     pub(super) fn own_client(&self) -> Result<Arc<Cluster>, ClientFailure> {
         self.clients.own()
+    }
+
+    /// The schemas with which a user's records are checked or encoded. None if an ACL denies the registry: a refusal
+    /// would name their fields.
+    pub(super) fn schemas_for(&self, user: &UserRights) -> Arc<Registry> {
+        user.refuse_denied_schemas().map(|()| self.schemas.view()).unwrap_or_default()
     }
 
     /// False while some broker runs 0.3.0, or has no authorizer.

@@ -87,9 +87,7 @@ pub(super) async fn import(
     node.within_quota(&rights, ApiKey::Produce).await?;
     let _memory = node.memory.scan(&rights).await?;
     let (cluster, topic) = (node.client(&rights)?, TopicName::new(&name));
-    // A refusal would tell what a schema makes of the user's bytes.
-    let registry = rights.refuse_denied_schemas().map(|()| node.schemas.view()).unwrap_or_default();
-    let rules = TopicRules::of(&cluster, &topic, &node.writing, registry).await?;
+    let rules = TopicRules::of(&cluster, &topic, &node.writing, node.schemas_for(&rights)).await?;
     let read = offload(&*node.schemas.offload(), move || Import::read(&file, options, rules)).await;
     let read =
         read.map_err(|error| ApiError::kafka(ErrorCode::UnknownServerError, error.to_string()))?;

@@ -154,9 +154,7 @@ pub(in crate::api) async fn begin(
     if let Some(record) = record {
         redrive.edit = record.edit(&node, &rights, scan.ledger_topic())?;
     }
-    // A refusal names the schema's fields.
-    let registry = rights.refuse_denied_schemas().map(|()| node.schemas.view()).unwrap_or_default();
-    scan.encode_edits(Reader::new(registry), typed.unwrap_or_default());
+    scan.encode_edits(Reader::new(node.schemas_for(&rights)), typed.unwrap_or_default());
     if trusts_source {
         scan.trust_sources();
     }
