@@ -111,6 +111,11 @@ impl Brokers {
         self.cluster.bootstrap()
     }
 
+    /// The binary that they run.
+    pub fn program(&self) -> &Path {
+        &self.cluster.nodes[0].program
+    }
+
     /// The ids of their processes, with commas between them.
     pub fn pids(&self) -> String {
         self.cluster.pids().map(|pid| pid.to_string()).collect::<Vec<_>>().join(",")

@@ -5,7 +5,8 @@
 //! The parts `one` and `three` have so many brokers with their logs in memory (`/dev/shm`). `disk` and `wide` have three
 //! with their logs in `target`. The clusters run in turn, each from the same properties, and share the machine with their
 //! client. That is librdkafka on one partition; for `wide` it is franz-go on many. Kafka needs a JDK and Maven, `wide`
-//! needs Go, and its counts need `perf`.
+//! needs Go, and its counts need `perf`. Allocations are counted only as root, with `objdump`, in a release build that has
+//! its symbols (`CARGO_PROFILE_RELEASE_STRIP=none`).
 //!
 //! `OTTLA` names the binaries to measure instead of this build's, with `:` between them.
 //!

@@ -20,6 +20,13 @@ const EVENTS: [(&str, &str); 3] = [
     ("context-switches", "context switches/record"),
 ];
 
+/// The allocator's functions, and the names of their calls in the report.
+const ALLOCATOR: [(&str, &str); 3] = [
+    ("alloc", "allocations/record"),
+    ("alloc_zeroed", "zeroed allocations/record"),
+    ("realloc", "reallocations/record"),
+];
+
 #[derive(Clone, Copy)]
 pub struct Load {
     pub name: &'static str,
@@ -77,24 +84,61 @@ pub fn measure(brokers: &Brokers, load: Load) -> Figures {
             ("ms p99.9", p999),
         ];
         // Afterwards, as counting takes time.
-        let counts = count_events(brokers);
-        let [acknowledged, ..] = client.tally();
-        figures.extend(counts.into_iter().map(|(name, count)| (name, count / acknowledged)));
+        figures.extend(count_events(brokers, client, &EVENTS));
+        figures.extend(count_allocations(brokers, client));
         figures
     })
 }
 
 /// Counts for three seconds. Leaves out what this machine or this user cannot count.
-fn count_events(brokers: &Brokers) -> Figures {
+fn count_events(
+    brokers: &Brokers,
+    client: &mut Client,
+    events: &[(&str, &'static str)],
+) -> Figures {
+    let names: Vec<&str> = events.iter().map(|it| it.0).collect();
     let mut perf = Command::new("perf");
-    perf.args(["stat", "-x,", "-e", &EVENTS.map(|it| it.0).join(","), "-p", &brokers.pids()]);
+    perf.args(["stat", "-x,", "-e", &names.join(","), "-p", &brokers.pids()]);
+    client.tally();
     let Ok(output) = perf.args(["--", "sleep", "3"]).output() else { return Figures::new() };
+    let [acknowledged, ..] = client.tally();
     let text = String::from_utf8_lossy(&output.stderr);
     let count = |&(event, name): &(&str, &'static str)| {
         let line = text.lines().find(|line| line.split(',').nth(2) == Some(event))?;
-        Some((name, line.split(',').next()?.parse().ok()?))
+        Some((name, line.split(',').next()?.parse::<f64>().ok()? / acknowledged))
     };
-    EVENTS.iter().filter_map(count).collect()
+    events.iter().filter_map(count).collect()
+}
+
+/// Counts by probes in the brokers' binary. They slow the brokers down, and need root and the binary's symbols.
+fn count_allocations(brokers: &Brokers, client: &mut Client) -> Figures {
+    let (program, group) = (brokers.program(), format!("ottla_{}", std::process::id()));
+    let probe = |arguments: &[&str]| {
+        let mut perf = Command::new("perf");
+        perf.arg("probe").args(arguments).output().is_ok_and(|it| it.status.success())
+    };
+    let add = |(function, name): (&str, &'static str)| {
+        let (event, at) = (format!("{group}:{function}"), file_offset(program, function)?);
+        probe(&["-x", program.to_str()?, "-a", &format!("{event}={at}")]).then_some((event, name))
+    };
+    let added: Vec<_> = ALLOCATOR.into_iter().filter_map(add).collect();
+    if added.is_empty() {
+        return Figures::new();
+    }
+    let events: Vec<_> = added.iter().map(|(event, name)| (event.as_str(), *name)).collect();
+    let counts = count_events(brokers, client, &events);
+    probe(&["-d", &format!("{group}:*")]);
+    counts
+}
+
+/// The place of an allocator's function in the file. `perf probe` would want debug information for its name.
+fn file_offset(program: &Path, function: &str) -> Option<String> {
+    let symbol = format!("--disassemble=__rustc::__rust_{function}");
+    let mut objdump = Command::new("objdump");
+    let output = objdump.args(["-C", "-F", &symbol]).arg(program).output().ok()?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    let (_, rest) = text.split_once(&format!("::__rust_{function}> (File Offset: "))?;
+    Some(rest.split_once(')')?.0.to_owned())
 }
 
 fn on_new_topic<T>(brokers: &Brokers, load: Load, run: impl FnOnce(&mut Client) -> T) -> T {
