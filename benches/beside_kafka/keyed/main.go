@@ -48,8 +48,9 @@ func connect(options ...kgo.Opt) *kgo.Client {
 func (t *tally) produce() {
 	clients := make([]*kgo.Client, *producers)
 	for i := range clients {
+		// A broker that is still deleting the topic before learns of this one late.
 		clients[i] = connect(kgo.DefaultProduceTopic(*topic), kgo.ProducerLinger(5*time.Millisecond),
-			kgo.ProducerBatchCompression(kgo.NoCompression()))
+			kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.UnknownTopicRetries(-1))
 	}
 	count := func(_ *kgo.Record, err error) {
 		if err != nil {
