@@ -78,13 +78,15 @@ fn main() {
     }
     for part in &options.parts {
         let mut table = Table::default();
-        for product in &products {
-            match part {
-                Part::One => one_broker(product, options.rounds, &mut table),
-                Part::Three => three_brokers(product, options.rounds, &mut table),
-                Part::Disk => on_disk(product, &options, &mut table),
-                Part::Wide => many_partitions(product, options.rounds, &mut table),
-            }
+        let (each, rounds) = (products.iter(), options.rounds);
+        match part {
+            Part::One => each.for_each(|product| one_broker(product, rounds, &mut table)),
+            Part::Three => each.for_each(|product| three_brokers(product, rounds, &mut table)),
+            Part::Disk => each.for_each(|product| on_disk(product, &options, &mut table)),
+            // Kafka runs apart: its JVMs are busy long after a load.
+            Part::Wide => products
+                .chunk_by(|one, next| one.is_kafka() == next.is_kafka())
+                .for_each(|products| many_partitions(products, rounds, &mut table)),
         }
         table.print();
     }
@@ -152,13 +154,17 @@ fn on_disk(product: &Product, options: &Options, table: &mut Table) {
     table.latency(load, BARE, &relay::paced(3, Path::new(DISK), rate, time));
 }
 
-fn many_partitions(product: &Product, rounds: usize, table: &mut Table) {
+/// The products take turns at each load, since a machine's speed drifts within minutes.
+fn many_partitions(products: &[Product], rounds: usize, table: &mut Table) {
     wide::build_client();
-    let brokers = Brokers::start(product, 3, Path::new(DISK), 1_000);
-    wide::warm_up(&brokers);
+    let start = |product| Brokers::start(product, 3, Path::new(DISK), 1_000);
+    let clusters: Vec<Brokers> = products.iter().map(start).collect();
+    clusters.iter().for_each(wide::warm_up);
     for load in std::iter::repeat_n(wide::LOADS, rounds).flatten() {
-        table.add(load.name, &product.name(), wide::measure(&brokers, load));
-        if load.rate > 0 && load.producers == 1 && !product.is_kafka() {
+        for (product, brokers) in products.iter().zip(&clusters) {
+            table.add(load.name, &product.name(), wide::measure(brokers, load));
+        }
+        if load.rate > 0 && load.producers == 1 && !products.iter().any(Product::is_kafka) {
             let cpu_us = relay::spread(load.partitions, Path::new(DISK), load.rate, MEASURED);
             table.add(load.name, BARE, vec![("CPU µs/record", cpu_us)]);
         }
