@@ -144,7 +144,7 @@ drills() {
   need_java drills go
   need_package ip drills iproute2 && need_package nft drills nftables || return 99
   local failed=0 drill
-  for drill in drill_outage 'drill_outage --kill --cut' drill_firewall drill_queues drill_streams kafka_tools http_memory; do
+  for drill in drill_outage 'drill_outage --kill --cut' drill_firewall drill_queues http_queues drill_streams kafka_tools http_memory; do
     say "$drill"
     # shellcheck disable=SC2086 # a name and its options
     ./scripts/bench.sh $drill || { echo "$drill: FAILED"; failed=1; }

@@ -1,4 +1,4 @@
-//! Asks the leaders of partitions for their high watermarks.
+//! Asks the leaders of partitions for their high watermarks, or where their logs start.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use ottla_protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
 use ottla_replication::{Isolation, ListOffset, ListOffsetCaller, Replicas};
-use ottla_types::{LeaderEpoch, NodeId, Offset, TopicName, TopicPartition};
+use ottla_types::{LeaderEpoch, NodeId, Offset, TimestampMs, TopicName, TopicPartition};
 
 /// A leader's time to answer.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -22,6 +22,16 @@ pub(super) async fn ends(
     connections: &BrokerConnections,
     partitions: Vec<TopicPartition>,
 ) -> BTreeMap<TopicPartition, Offset> {
+    listed(replicas, connections, partitions, ListOffset::LATEST).await
+}
+
+/// The same for the offset at any `timestamp` of ListOffsets.
+pub(super) async fn listed(
+    replicas: &Replicas,
+    connections: &BrokerConnections,
+    partitions: Vec<TopicPartition>,
+    timestamp: TimestampMs,
+) -> BTreeMap<TopicPartition, Offset> {
     let image = replicas.image();
     let mut by_leader: BTreeMap<NodeId, Vec<TopicPartition>> = BTreeMap::new();
     for partition in partitions {
@@ -31,16 +41,17 @@ pub(super) async fn ends(
     }
     let mut ends = BTreeMap::new();
     for partition in by_leader.remove(&replicas.node_id()).unwrap_or_default() {
-        let latest = ListOffset {
-            timestamp: ListOffset::LATEST,
+        let wanted = ListOffset {
+            timestamp,
             current_leader_epoch: LeaderEpoch::NONE,
             caller: ListOffsetCaller::Consumer(Isolation::ReadUncommitted),
         };
-        if let Ok(listed) = replicas.list_offset(&partition, latest).await {
+        if let Ok(listed) = replicas.list_offset(&partition, wanted).await {
             ends.insert(partition, listed.offset);
         }
     }
-    let calls = by_leader.into_iter().map(|(leader, led)| remote_ends(connections, leader, led));
+    let calls =
+        by_leader.into_iter().map(|(leader, led)| remote_ends(connections, leader, led, timestamp));
     ends.extend(join_all(calls).await.into_iter().flatten());
     ends
 }
@@ -49,10 +60,11 @@ async fn remote_ends(
     connections: &BrokerConnections,
     leader: NodeId,
     mut partitions: Vec<TopicPartition>,
+    timestamp: TimestampMs,
 ) -> Vec<(TopicPartition, Offset)> {
     // The request has one entry for each run of a topic's partitions.
     partitions.sort_unstable();
-    let request = request(&partitions);
+    let request = request(&partitions, timestamp);
     let answered = tokio::time::timeout(PATIENCE, connections.call(leader, &request)).await;
     let Ok(Ok(response)) = answered else { return Vec::new() };
     let mut ends = Vec::new();
@@ -66,15 +78,15 @@ async fn remote_ends(
     ends
 }
 
-fn request(partitions: &[TopicPartition]) -> ListOffsetsRequest {
-    let latest = |one: &TopicPartition| ListOffsetsPartition {
+fn request(partitions: &[TopicPartition], timestamp: TimestampMs) -> ListOffsetsRequest {
+    let wanted = |one: &TopicPartition| ListOffsetsPartition {
         partition_index: one.partition.0,
-        timestamp: ListOffset::LATEST.0,
+        timestamp: timestamp.0,
         ..Default::default()
     };
     let topics = partitions.chunk_by(|one, next| one.topic == next.topic).map(|of_topic| {
         let name = Str::from(of_topic[0].topic.as_str());
-        ListOffsetsTopic { name, partitions: of_topic.iter().map(latest).collect() }
+        ListOffsetsTopic { name, partitions: of_topic.iter().map(wanted).collect() }
     });
     // As a consumer: a follower would be told the log end offset.
     ListOffsetsRequest { replica_id: -1, topics: topics.collect(), ..Default::default() }

@@ -99,6 +99,9 @@ const FORWARDED_USERS: &str = "ottla.forwarded.users";
 /// keeps [`known_brokers`] as its highest level: 0.3.0 would drop a new field of the registration.
 const CONFIRM_LEADERSHIP: &str = "ottla.confirm.leadership";
 
+/// Nor is this one. A broker lists it if it locks records under leases, and serves AcknowledgeReceipts. 0.3.0 does not.
+const SHARE_LEASES: &str = "ottla.share.leases";
+
 /// The supported metadata levels, with Kafka's names for them.
 const METADATA_LEVELS: [(i16, &str); 4] =
     [(30, "4.3-IV0"), (31, "4.4-IV0"), (32, "4.4-IV1"), (33, "4.4-IV2")];
@@ -132,6 +135,15 @@ pub fn of_forwarded_users() -> FeatureRange {
 /// True if a broker that has registered with these features authorizes the users for whom nodes act.
 pub fn knows_forwarded_users(known: &[FeatureRange]) -> bool {
     range(known, FORWARDED_USERS).1 > 0
+}
+
+/// What a broker that knows leases adds to the features of its registration.
+pub fn of_share_leases() -> FeatureRange {
+    feature(SHARE_LEASES, 0, 1)
+}
+
+pub fn knows_share_leases(known: &[FeatureRange]) -> bool {
+    range(known, SHARE_LEASES).1 > 0
 }
 
 /// What a broker that knows ConfirmLeadership adds to the features of its registration.

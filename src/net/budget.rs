@@ -70,6 +70,17 @@ impl ResponseBudget {
         Arc::new(Share { budget: Arc::clone(self), id, connection_id, bytes: AtomicUsize::new(0) })
     }
 
+    /// Takes `bytes` if they fit now, for a response that can also do without them. It closes no connection.
+    pub fn try_share(self: &Arc<Self>, connection_id: u64, bytes: usize) -> Option<Arc<Share>> {
+        let share = self.share(connection_id);
+        // Responses that wait have no other way.
+        let _first = self.queue.try_lock().ok()?;
+        (self.used_bytes().saturating_add(bytes) <= self.limit_bytes).then(|| {
+            share.count(bytes);
+            share
+        })
+    }
+
     /// The memory that the unsent responses take.
     pub fn used_bytes(&self) -> usize {
         self.usage.lock().bytes
@@ -149,6 +160,11 @@ impl Share {
         usage.responses.insert(self.id, unsent);
     }
 
+    /// Gives back what the response has not needed.
+    pub fn shrink_by(&self, bytes: usize) {
+        self.note_sent(0, bytes);
+    }
+
     /// Notes that the response takes more memory.
     pub(super) fn note_stored(&self, bytes: usize) {
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
@@ -197,6 +213,19 @@ mod tests {
         let share = budget.share(slot.connection_id);
         share.note_stored(bytes);
         (share, slot)
+    }
+
+    #[tokio::test]
+    async fn optional_share_takes_only_free_room_and_closes_nothing() {
+        let (budget, clock) = budget_of(100);
+        let first = budget.try_share(1, 60).unwrap();
+        clock.advance(10 * MAX_PAUSE);
+        assert!(budget.try_share(2, 60).is_none());
+        first.shrink_by(20);
+        let second = budget.try_share(2, 60).unwrap();
+        assert_eq!(budget.used_bytes(), 100);
+        drop((first, second));
+        assert_eq!(budget.used_bytes(), 0);
     }
 
     #[tokio::test]

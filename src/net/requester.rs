@@ -119,6 +119,8 @@ impl Throttles {
         match api {
             // Their callers wait between pages: half a page would be charged, and never shown.
             ApiKey::Produce | ApiKey::Fetch => return Ok(()),
+            // Held back, it would lose its locks.
+            ApiKey::AcknowledgeReceipts => return Ok(()),
             // A search goes on at the pace of its quota.
             ApiKey::SearchRecords => {}
             _ => self.check(api)?,

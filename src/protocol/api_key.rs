@@ -140,6 +140,7 @@ api_keys! {
     10014 VerifyRemoteLog;
     10015 ConfirmLeadership;
     10016 AppendAuditEvents;
+    10017 AcknowledgeReceipts;
 }
 
 impl ApiKey {

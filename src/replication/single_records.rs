@@ -119,6 +119,8 @@ impl Collector {
                 break;
             }
         }
+        // It stays in memory until its client has read it.
+        self.records.shrink_to_fit();
         Ok(SingleRecords { records: self.records.into(), readings: self.readings, loading: None })
     }
 

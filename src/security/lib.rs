@@ -9,6 +9,7 @@
 //! - [`acl`]: ACLs and what they allow
 //! - [`quota`]: how much clients may use
 //! - [`audit`]: the events of the audit log
+//! - [`lease`]: the proofs in the receipts of queues
 //!
 //! # Authentication, authorization and quotas
 //!
@@ -35,6 +36,7 @@ pub mod certificate;
 mod der;
 pub mod jaas;
 pub mod keystore;
+pub mod lease;
 pub mod mapping_rules;
 pub mod protocol;
 pub mod quota;

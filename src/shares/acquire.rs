@@ -5,6 +5,7 @@
 //! quicker, this one reads on behind it.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use super::context::ShareContext;
 use super::partition::{Attachment, Closed, SharePartition, State, rules};
@@ -45,7 +46,8 @@ impl Attachment {
     /// The share partition is closed.
     pub(super) fn offer(&self, settings: &ShareSettings) -> Result<Option<Offer>, Closed> {
         let ends = self.partition.ends(settings);
-        let state = self.partition.state();
+        let mut state = self.partition.state();
+        self.partition.end_doubts(&mut state, settings);
         let has_work = |queue: &ShareQueue| {
             let scan = queue.scan_offset(ends.delays, rules(settings));
             scan.is_some_and(|from| from < ends.readable) || queue.is_outdated(rules(settings))
@@ -83,7 +85,7 @@ impl ShareContext {
     pub(super) async fn try_acquire(
         &self,
         partition: &SharePartition,
-        session: &ShareSession,
+        (session, holder): (&ShareSession, &Arc<str>),
         offsets: Range<Offset>,
         room: Room,
         settings: &ShareSettings,
@@ -146,7 +148,7 @@ impl ShareContext {
         let now = self.clock.monotonic();
         let acquire = |queue: &mut ShareQueue| {
             let limits = queue.window_limits(limits, rules);
-            queue.window.acquire(&session.member, (from, &batches), limits, rules, now)
+            queue.window.acquire(holder, (from, &batches), limits, rules, now)
         };
         Ok(match partition.change(&mut state, settings, acquire) {
             Some(acquired) if !acquired.is_empty() => {

@@ -8,6 +8,7 @@ use tokio::sync::Semaphore;
 use super::partition::SharePartition;
 use super::state_client::ShareStateClient;
 use ottla_metadata::share_settings::{ShareDefaults, ShareSettings};
+use ottla_net::budget::ResponseBudget;
 use ottla_replication::{FetchPartition, FetchSpec, FetchedPartition, Isolation, Replicas};
 use ottla_storage::Offload;
 use ottla_types::machine::Now;
@@ -24,6 +25,7 @@ pub struct ShareContext {
     pub defaults: ShareDefaults,
     /// A scan holds a permit while it holds records. They are fewer than the threads for bulk work.
     pub(super) scans: Semaphore,
+    pub(super) responses: Arc<ResponseBudget>,
 }
 
 impl ShareContext {
@@ -32,8 +34,10 @@ impl ShareContext {
         state: Arc<ShareStateClient>,
         (clock, offload): (Arc<dyn Clock>, Arc<dyn Offload>),
         defaults: ShareDefaults,
+        responses: Arc<ResponseBudget>,
     ) -> Self {
-        Self { replicas, state, clock, offload, defaults, scans: Semaphore::new(SCANS_AT_ONCE) }
+        let scans = Semaphore::new(SCANS_AT_ONCE);
+        Self { replicas, state, clock, offload, defaults, scans, responses }
     }
 
     pub(super) fn now(&self) -> Now {

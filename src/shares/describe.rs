@@ -1,12 +1,14 @@
 //! Says what a share partition does now, and why it stands still.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::leases::member_of;
 use super::partition::{State, readable_end, rules};
 use super::partitions::SharePartitions;
-use crate::in_flight::{Crowding, MAX_HOLDING_KEYS, ShareQueue};
+use crate::in_flight::{Crowding, Holder, MAX_HOLDING_KEYS, ShareQueue};
 use ottla_metadata::share_settings::ShareSettings;
 use ottla_protocol::own::describe_share_partitions::{
     DescribedSharePartition, HotKey, SharePartitionHolder,
@@ -107,7 +109,7 @@ impl SharePartitions {
             due_ms: busy.due.unwrap_or(TimestampMs::NONE).0,
         });
         described.hot_keys = hot_keys.collect();
-        let holders = queue.holders().into_iter().take(MAX_HOLDERS).map(|holder| {
+        let holders = by_member(queue.holders()).into_iter().take(MAX_HOLDERS).map(|holder| {
             let left = holder.expires_at.since(now).as_millis();
             SharePartitionHolder {
                 member_id: (&*holder.member).into(),
@@ -149,6 +151,24 @@ impl SharePartitions {
         }
         None
     }
+}
+
+/// Adds up the leases of each member. The holders come and stay in the order of their first offsets.
+fn by_member(holders: Vec<Holder>) -> Vec<Holder> {
+    let (mut members, mut places) = (Vec::<Holder>::new(), BTreeMap::new());
+    for holder in holders {
+        let member: Arc<str> = member_of(&holder.member).into();
+        let place = *places.entry(Arc::clone(&member)).or_insert(members.len());
+        match members.get_mut(place) {
+            Some(sum) => {
+                sum.records += holder.records;
+                sum.delivery_count = sum.delivery_count.max(holder.delivery_count);
+                sum.expires_at = sum.expires_at.min(holder.expires_at);
+            }
+            None => members.push(Holder { member, ..holder }),
+        }
+    }
+    members
 }
 
 /// Why records that wait are not delivered, or not finished.
@@ -211,7 +231,7 @@ fn standstill(
         )),
         Some(_) => None,
         None => {
-            let holder = queue.window.first_holder()?;
+            let holder = member_of(queue.window.first_holder()?);
             Some(format!(
                 "Member {holder} holds offset {start}, and no record is delivered more than {} offsets behind \
                  it. Let the member finish it sooner, or raise share.partition.max.record.locks.",

@@ -47,10 +47,21 @@ struct FetchedPartition {
     delivery: Option<Delivery>,
 }
 
+/// What a fetch has found.
+#[derive(Default)]
+pub struct Fetched {
+    /// The partitions of which the client has to hear.
+    pub deliveries: BTreeMap<TopicIdPartition, Delivery>,
+    /// Only under a lease: true if another fetch would find records now.
+    pub has_more: bool,
+}
+
 /// A fetch, from its first phase on. Dropping it ends its wait.
 pub struct ShareFetch {
     all: Arc<SharePartitions>,
     session: Arc<ShareSession>,
+    /// For whom records are locked: the member, or a lease.
+    holder: Arc<str>,
     settings: ShareSettings,
     limits: ShareFetchLimits,
     /// The number of this request in its session.
@@ -62,10 +73,11 @@ pub struct ShareFetch {
 }
 
 impl ShareFetch {
-    /// Takes the session's partitions as they are now.
+    /// Takes the session's partitions as they are now. `lease` is a [holder](super::leases::holder). With one, a
+    /// fetch of no records waits until there are some.
     pub fn begin(
         all: Arc<SharePartitions>,
-        session: Arc<ShareSession>,
+        (session, lease): (Arc<ShareSession>, Option<Arc<str>>),
         settings: ShareSettings,
         limits: ShareFetchLimits,
         check_access: impl Fn(TopicIdPartition) -> Result<(), ErrorCode>,
@@ -74,6 +86,11 @@ impl ShareFetch {
         let mut state = session.state.lock();
         state.wake = Some(Arc::clone(&wake));
         state.fetches += 1;
+        if let Some(lease) = &lease {
+            // Already now: the session may end while the fetch acquires.
+            state.leases.add(Arc::clone(lease));
+        }
+        let holder = lease.unwrap_or_else(|| Arc::clone(&session.member));
         let paused =
             state.last_fetch_ended.take().map(|at| all.context.clock.monotonic().since(at));
         let renewed = |old: &Arc<Attachment>| match paused.is_some_and(|it| it > LONG_PAUSE) {
@@ -91,11 +108,20 @@ impl ShareFetch {
         let turn = state.fetches.checked_rem(partitions.len() as u64).unwrap_or(0);
         drop(state);
         partitions.rotate_left(usize::try_from(turn).unwrap_or(0));
-        ShareFetch { all, session, settings, limits, request, partitions, wake, number: None }
+        ShareFetch {
+            all,
+            session,
+            holder,
+            settings,
+            limits,
+            request,
+            partitions,
+            wake,
+            number: None,
+        }
     }
 
-    /// Returns the partitions of which the client has to hear.
-    pub async fn run(mut self) -> BTreeMap<TopicIdPartition, Delivery> {
+    pub async fn run(mut self) -> Fetched {
         self.await_takeovers().await;
         self.hurry_while_keys_are_held();
         while !self.session.has_ended() {
@@ -249,17 +275,18 @@ impl ShareFetch {
     }
 
     async fn acquire_in(&self, attachment: &Attachment, room: Room) -> Result<Attempt, ErrorCode> {
-        let ShareFetch { all, session, settings, .. } = self;
+        let ShareFetch { all, session, holder, settings, .. } = self;
+        let acquirer = (&**session, holder);
         for _ in 0..READS_IN_A_ROW {
             let (context, partition) = (&all.context, &attachment.partition);
             let attempt = match attachment.offer(settings) {
                 Ok(Some(Offer::Window(offsets))) => {
-                    context.try_acquire(partition, session, offsets, room, settings).await
+                    context.try_acquire(partition, acquirer, offsets, room, settings).await
                 }
                 Ok(Some(Offer::Sleepers)) => {
                     // Reading them may take long. Meanwhile the next fetch is woken too.
                     self.set_takes_any(partition, false);
-                    let attempt = context.try_acquire_sleepers(partition, session, room, settings);
+                    let attempt = context.try_acquire_sleepers(partition, acquirer, room, settings);
                     let attempt = Box::pin(attempt).await;
                     self.set_takes_any(partition, self.limits.min_bytes <= 1);
                     attempt
@@ -291,11 +318,23 @@ impl ShareFetch {
         };
         self.partitions.iter().any(is_news)
             || self.partitions.iter().all(|it| it.delivery.is_some())
+            || (self.limits.acquire.max_records <= 0 && self.has_offer())
     }
 
-    fn finish(mut self) -> BTreeMap<TopicIdPartition, Delivery> {
+    fn has_offer(&self) -> bool {
+        let working = self.partitions.iter().filter(|it| !matches!(it.delivery, Some(Err(_))));
+        let mut attachments = working.filter_map(|it| it.attachment.as_ref());
+        attachments.any(|it| matches!(it.offer(&self.settings), Ok(Some(_))))
+    }
+
+    fn finish(mut self) -> Fetched {
         self.leave();
+        let is_leased = self.holder != self.session.member;
+        let has_more = is_leased && self.has_offer();
         let mut state = self.session.state.lock();
+        if is_leased && !self.partitions.iter().any(|it| matches!(it.delivery, Some(Ok(_)))) {
+            state.leases.remove(&self.holder);
+        }
         state.last_fetch_ended = Some(self.all.context.clock.monotonic());
         let mut deliveries = BTreeMap::new();
         for FetchedPartition { id, attachment, reported, delivery } in self.partitions.drain(..) {
@@ -308,7 +347,7 @@ impl ShareFetch {
                 deliveries.insert(id, delivery.unwrap_or_else(|| Ok(Default::default())));
             }
         }
-        deliveries
+        Fetched { deliveries, has_more }
     }
 
     /// Stops waiting. It may have been woken for records that it does not take, so it wakes the next fetch.

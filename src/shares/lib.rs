@@ -3,7 +3,7 @@
 //!
 //! - [`in_flight`]: the rules: which records are in flight, with whom, and which are delayed (pure)
 //! - `session`: the share session of a member; `sessions`: opens and closes them
-//! - `fetch`: one fetch, with its long poll
+//! - `fetch`: one fetch, with its long poll; `leases`: locks that outlast their session
 //! - `partitions`: [`SharePartitions`], all share partitions that are loaded; `partition`: one of them, with
 //!   its window and the requests that wait for it
 //! - `task`: loads a share partition, stores its changes, and expires its locks
@@ -68,6 +68,7 @@ mod describe;
 pub mod fetch;
 pub mod in_flight;
 pub mod initializer;
+pub mod leases;
 mod notices;
 mod paging;
 mod partition;

@@ -79,6 +79,10 @@ pub(super) struct State {
     pub scan_error: Option<ErrorCode>,
     pub paging_error: Option<ErrorCode>,
     pub notices: Notices,
+    /// Since when due records do not come from remote storage.
+    pub remote_late_since: Option<Monotonic>,
+    /// By holder, the time from which its records go to the next fetch.
+    pub leases_in_doubt: BTreeMap<Arc<str>, Monotonic>,
     /// The longest waiting comes first.
     pub fetches: BTreeMap<u64, WaitingFetch>,
     /// The dead records for which the writer of letters was last woken.
@@ -108,7 +112,7 @@ pub(crate) struct SharePartition {
     pub(super) key: SharePartitionKey,
     pub(super) replica: Arc<Partition>,
     pub(super) leader_epoch: LeaderEpoch,
-    clock: Arc<dyn Clock>,
+    pub(super) clock: Arc<dyn Clock>,
     state: Mutex<State>,
     /// Held by whoever reads pages of sleepers, so that none is removed meanwhile.
     pub(super) paging: tokio::sync::Mutex<()>,
@@ -163,21 +167,21 @@ impl SharePartition {
     /// The member does not hold all the records. Nothing has changed.
     pub(super) fn acknowledge(
         &self,
+        state: &mut State,
         member: &str,
         acknowledgements: &[Acknowledgement],
         settings: &ShareSettings,
         now: Now,
     ) -> Result<Stored, ShareError> {
-        let mut state = self.state();
         if let Some(closed) = &state.closed {
             return Err(closed.error());
         }
         let acknowledge = |queue: &mut ShareQueue| {
             queue.acknowledge(member, acknowledgements, rules(settings), now)
         };
-        self.change(&mut state, settings, acknowledge).unwrap_or_else(|| Err(nothing_held()))?;
+        self.change(state, settings, acknowledge).unwrap_or_else(|| Err(nothing_held()))?;
         // Even if nothing has changed: the records may be complete by a write that is still under way.
-        Ok(self.once_stored(&mut state))
+        Ok(self.once_stored(state))
     }
 
     /// Tells when the window as it is now is durable.

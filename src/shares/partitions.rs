@@ -128,10 +128,18 @@ impl SharePartitions {
         acknowledgements: &[Acknowledgement],
         settings: &ShareSettings,
     ) -> Result<Stored, ShareError> {
-        let (_, leader_epoch) = self.led_replica(key)?;
-        let partition = self.find(key).filter(|it| it.leader_epoch == leader_epoch);
+        let partition = self.serving(key)?.ok_or_else(nothing_held)?;
         let now = self.context.now();
-        partition.ok_or_else(nothing_held)?.acknowledge(member, acknowledgements, settings, now)
+        partition.acknowledge(&mut partition.state(), member, acknowledgements, settings, now)
+    }
+
+    /// The share partition of the present leader epoch, if it is loaded.
+    pub(super) fn serving(
+        &self,
+        key: &SharePartitionKey,
+    ) -> Result<Option<Arc<SharePartition>>, ErrorCode> {
+        let (_, leader_epoch) = self.led_replica(key)?;
+        Ok(self.find(key).filter(|it| it.leader_epoch == leader_epoch))
     }
 
     pub fn overview(&self) -> SharesOverview {
@@ -218,19 +226,20 @@ impl SharePartitions {
 
     /// Releases all records that a member holds, also in partitions that its session had forgotten.
     pub(super) fn release_member(&self, group: &Arc<str>, member: &str) {
-        let (topic_id, partition) = (TopicId::ZERO, PartitionId(0));
-        let first = key_of(group, TopicIdPartition { topic_id, partition });
-        let of_group: Vec<Arc<SharePartition>> = {
-            let loaded = self.loaded.lock();
-            let found = loaded.partitions.range(first..).take_while(|(it, _)| it.group == *group);
-            found.map(|(_, partition)| Arc::clone(partition)).collect()
-        };
         let settings = self.settings(group);
-        for partition in of_group {
+        for partition in self.of_group(group) {
             partition.change(&mut partition.state(), &settings, |queue| {
                 queue.release_member(member, rules(&settings), self.context.clock.wall());
             });
         }
+    }
+
+    pub(super) fn of_group(&self, group: &Arc<str>) -> Vec<Arc<SharePartition>> {
+        let (topic_id, partition) = (TopicId::ZERO, PartitionId(0));
+        let first = key_of(group, TopicIdPartition { topic_id, partition });
+        let loaded = self.loaded.lock();
+        let found = loaded.partitions.range(first..).take_while(|(it, _)| it.group == *group);
+        found.map(|(_, partition)| Arc::clone(partition)).collect()
     }
 
     /// A number for a fetch that begins to wait. Later ones are higher.

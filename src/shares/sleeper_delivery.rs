@@ -1,6 +1,9 @@
 //! Delivers sleepers that are awake. They are acquired first and read then: they lie far apart, and fetches
 //! that read the same ones would each unpack many batches in vain. What is not sent is given back.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use super::acquire::{Attempt, Room};
 use super::context::ShareContext;
 use super::partition::{SharePartition, rules};
@@ -8,17 +11,20 @@ use super::session::ShareSession;
 use crate::in_flight::{Acquired, AcquiredSleeper, Reading, ShareQueue};
 use ottla_metadata::share_settings::ShareSettings;
 use ottla_protocol::codec::Records;
-use ottla_types::{ErrorCode, Offset, TimestampMs};
+use ottla_types::{ErrorCode, Offset, TimestampMs, guarded};
 
-/// The most bytes of re-encoded records in a fetch that has nothing else. They are held in memory.
+/// The most bytes of re-encoded records in a fetch that has nothing else. They are held in memory, so this
+/// takes room in the budget of responses. Without room, a fetch holds no more than one of the window does.
 const HELD_BYTES: usize = 256 << 10;
+/// Remote storage that gives no due record for so long holds the local ones back no more.
+const REMOTE_PATIENCE: Duration = Duration::from_secs(2);
 
 impl ShareContext {
     /// Tries once to acquire sleepers for a session.
     pub(super) async fn try_acquire_sleepers(
         &self,
         partition: &SharePartition,
-        session: &ShareSession,
+        (session, holder): (&ShareSession, &Arc<str>),
         room: Room,
         settings: &ShareSettings,
     ) -> Result<Attempt, ErrorCode> {
@@ -29,10 +35,10 @@ impl ShareContext {
             if session.has_ended() || !(room.is_empty || room.held_bytes > 0) {
                 return Ok(Attempt::Nothing);
             }
-            let (member, now) = (&session.member, self.clock.monotonic());
+            let now = self.clock.monotonic();
             let bounds = (room.limits.max_records, ends.readable);
             let acquire = |queue: &mut ShareQueue| {
-                queue.acquire_sleepers(member, bounds, room.is_empty, rules(settings), now)
+                queue.acquire_sleepers(holder, bounds, room.is_empty, rules(settings), now)
             };
             let acquired = partition.change(&mut state, settings, acquire).unwrap_or_default();
             if acquired.is_empty() {
@@ -45,7 +51,8 @@ impl ShareContext {
             acquired
         };
         let offsets = acquired.iter().map(|sleeper| sleeper.offset).collect();
-        let read = self.read_sleepers(partition, offsets, room, settings).await;
+        let read =
+            self.read_sleepers(partition, offsets, (room, session.connection_id), settings).await;
         let readings = read.as_ref().map_or(&[][..], |(_, readings)| readings);
         let has_passed =
             readings.iter().any(|it| matches!(it, Reading::Gone | Reading::Unreadable));
@@ -53,7 +60,7 @@ impl ShareContext {
         let note = |queue: &mut ShareQueue| {
             let readings = readings.iter().copied().chain(std::iter::repeat(Reading::Left));
             let delivered = acquired.iter().zip(readings).filter(|(sleeper, reading)| {
-                queue.sleepers.note_reading(&session.member, **sleeper, *reading, now)
+                queue.sleepers.note_reading(holder, **sleeper, *reading, now)
             });
             ranges(delivered.map(|(sleeper, _)| sleeper))
         };
@@ -63,7 +70,10 @@ impl ShareContext {
             let unreadable = acquired.first().filter(|_| readings == [Reading::Unreadable]);
             note_passed(partition, unreadable.map(|sleeper| (sleeper.offset, now)));
         }
-        let (records, _) = read?;
+        let (records, readings) = read?;
+        if let Some(first) = acquired.first().filter(|_| room.is_empty) {
+            self.watch_remote_reads(partition, first.offset, !readings.is_empty(), settings);
+        }
         Ok(match delivered.is_empty() {
             false => Attempt::Delivered(records, delivered),
             true if has_passed => Attempt::Passed,
@@ -71,16 +81,43 @@ impl ShareContext {
         })
     }
 
+    /// Fetches take the lowest offsets first. So while those do not come from remote storage, they all pause.
+    fn watch_remote_reads(
+        &self,
+        partition: &SharePartition,
+        first: Offset,
+        has_come: bool,
+        settings: &ShareSettings,
+    ) {
+        let local_start = partition.replica.log().local_log_start_offset();
+        if first >= local_start {
+            return;
+        }
+        let (mut state, now) = (partition.state(), self.now());
+        if has_come {
+            state.remote_late_since = None;
+            return;
+        }
+        let since = *state.remote_late_since.get_or_insert(now.monotonic);
+        if now.monotonic.since(since) >= REMOTE_PATIENCE {
+            state.notices.unreadable = Some((first, now.wall));
+            partition
+                .change(&mut state, settings, |it| it.sleepers.pause_before(local_start, now.wall));
+        }
+    }
+
     async fn read_sleepers(
         &self,
         partition: &SharePartition,
         offsets: Vec<Offset>,
-        room: Room,
+        (room, connection_id): (Room, u64),
         settings: &ShareSettings,
     ) -> Result<(Records, Vec<Reading>), ErrorCode> {
         let first = offsets.first().copied().unwrap_or_default();
+        let share =
+            room.is_empty.then(|| self.responses.try_share(connection_id, HELD_BYTES)).flatten();
         let max_bytes =
-            room.max_bytes.min(if room.is_empty { HELD_BYTES } else { room.held_bytes });
+            room.max_bytes.min(if share.is_some() { HELD_BYTES } else { room.held_bytes });
         let read = self.replicas.single_records(&partition.replica, offsets, max_bytes).await;
         // A follower's log may have been cut or replaced. What it lacks is not lost.
         if partition.replica.leadership_epoch() != Some(partition.leader_epoch) {
@@ -89,7 +126,14 @@ impl ShareContext {
         let unreadable = || Ok((Records::default(), vec![Reading::Unreadable]));
         let Ok(read) = read else { return unreadable() };
         if !read.readings.is_empty() || !room.is_empty || read.loading.is_some() {
-            return Ok((read.records.into(), read.readings));
+            let records = match share.filter(|_| read.records.len() > room.held_bytes) {
+                Some(share) => {
+                    share.shrink_by(HELD_BYTES.saturating_sub(read.records.len()));
+                    guarded(read.records, share)
+                }
+                None => read.records,
+            };
+            return Ok((records.into(), read.readings));
         }
         // The record is too large to be held, or cannot be taken out. Its batch is read while it is sent.
         let read = self.read(partition, first, 1, Some(room.held_bytes), settings).await;

@@ -6,8 +6,8 @@ Python imports this. Other languages run it as a child process:
     python3 -m launcher dev FOLDER [--count 3]
 
 It prints the brokers' addresses once they are ready, and `dev` adds the consoles' to that line. `nodes` then takes commands on
-standard input: `start ID`, `kill ID` or `pid ID`. It answers each with the node's process id, and fails if a node has ended by
-itself. The nodes end with the input, so they do not outlive their caller.
+standard input: `start ID`, `kill ID`, `pid ID` or `url ID`. It answers with the node's process id or its URL, and fails if a node
+has ended by itself. The nodes end with the input, so they do not outlive their caller.
 """
 
 import argparse
@@ -296,9 +296,9 @@ def obey(nodes: Sequence[Node]) -> None:
         elif command == "kill":
             node.kill()
             alive.remove(node)
-        elif command != "pid":
-            sys.exit(f"Error: '{command}' is none of start, kill and pid")
-        print(node.process.pid, flush=True)
+        elif command not in ("pid", "url"):
+            sys.exit(f"Error: '{command}' is none of start, kill, pid and url")
+        print(node.url if command == "url" else node.process.pid, flush=True)
 
 
 def main() -> None:

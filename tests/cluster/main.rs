@@ -10,6 +10,7 @@
 //! - `configs`: configurations that change while the cluster runs
 //! - `console_groups`: groups as the command line's user sees them
 //! - `share_tools`: share groups through Ottla's own client and commands
+//! - `http_queues`: any node serves any worker, also beside a dead node and through an upgrade
 //! - `streams_tools`: streams groups through Ottla's commands
 //! - `remote_tools`: tiered topics through Ottla's own client and commands
 //! - `console_tools`: the console tools and perf tests as scripts use them
@@ -71,6 +72,7 @@ mod groups;
 mod harness;
 mod history;
 mod hostile_peers;
+mod http_queues;
 mod internal_topics;
 mod kafka_disks;
 mod log_dirs;

@@ -126,7 +126,7 @@ fn a_topic_that_is_deleted_while_a_node_is_upgraded_is_cleaned_up_there() {
 }
 
 /// Stops a node, and starts it with `program`.
-fn replace(cluster: &mut Cluster, id: i32, program: PathBuf) {
+pub fn replace(cluster: &mut Cluster, id: i32, program: PathBuf) {
     cluster.terminate(id);
     cluster.nodes[id as usize - 1].program = program;
     cluster.spawn(id);

@@ -9,6 +9,7 @@ use ottla::protocol::messages::read_share_group_state_summary::*;
 use ottla::protocol::messages::share_acknowledge::*;
 use ottla::protocol::messages::share_fetch::*;
 use ottla::protocol::messages::write_share_group_state::*;
+use ottla::protocol::own::acknowledge_receipts::*;
 use ottla::protocol::own::alter_sleepers::*;
 use ottla::protocol::own::describe_share_partitions::*;
 use ottla::protocol::own::describe_sleepers::*;
@@ -45,6 +46,7 @@ fn share_fetch_v2_matches_bytes_written_by_hand() {
             topic_id: topic_id(),
             partitions: vec![4],
         }],
+        ..Default::default()
     };
     #[rustfmt::skip]
     same(request, 2, &[
@@ -88,6 +90,7 @@ fn share_fetch_v2_matches_bytes_written_by_hand() {
             partitions: vec![partition],
         }],
         node_endpoints: endpoints(),
+        has_more: false,
     };
     #[rustfmt::skip]
     same(response, 2, &[
@@ -130,8 +133,8 @@ fn share_acknowledge_v2_matches_bytes_written_by_hand() {
         member_id: Some("m".into()),
         share_session_epoch: 7,
         is_renew_ack: true,
-        is_undelivered: false,
         topics: vec![ShareAcknowledgeTopic { topic_id: topic_id(), partitions: vec![partition] }],
+        ..Default::default()
     };
     #[rustfmt::skip]
     same(request, 2, &[
@@ -430,5 +433,28 @@ fn alter_sleepers_v0_matches_bytes_written_by_hand() {
         0, 0, 0, 0, 0, 0, 0,                // throttle time, no error
         0, 0, 0, 0, 0, 0, 0, 2, 1,          // altered, has more
         0, 0, 0, 0, 0, 0, 0, 5, 0,          // unread offset, no tags
+    ]);
+}
+
+#[test]
+fn acknowledge_receipts_v0_matches_bytes_written_by_hand() {
+    let request = AcknowledgeReceiptsRequest {
+        group_id: "g".into(),
+        topic_id: topic_id(),
+        acknowledge_type: 4,
+        receipts: vec![RecordReceipt { partition: 3, offset: 5, proof: topic_id() }],
+    };
+    #[rustfmt::skip]
+    same(request, 0, &[
+        2, b'g', 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 4, // group, topic, renew
+        2, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0, 5, // one receipt
+        0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 0, 0, // its proof, no tags
+    ]);
+
+    let results = vec![ReceiptResult { error_code: 121, error_message: Some("a".into()) }];
+    #[rustfmt::skip]
+    same(AcknowledgeReceiptsResponse { results, ..Default::default() }, 0, &[
+        0, 0, 0, 0, 0, 0, 0,                // throttle time, no error
+        2, 0, 121, 2, b'a', 0, 0,           // one result, no tags
     ]);
 }

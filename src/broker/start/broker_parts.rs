@@ -116,7 +116,7 @@ impl BrokerParts<'_> {
         ));
         let caught_up = self.follow_catching_up(&lifecycle, tasks);
         let rebalances = Arc::new(Rebalances::default());
-        let shares = self.shares(&replicas, parts);
+        let shares = self.shares(&replicas, parts, net);
         let share_state = Arc::clone(&shares.state);
         let groups = self.groups(&replicas, history, Arc::clone(&rebalances), share_state, tasks);
         let transaction_services = self.transactions(&replicas, &groups, tasks);
@@ -230,7 +230,8 @@ impl BrokerParts<'_> {
         let users = config.security.access.as_ref().map(|_| features::of_forwarded_users());
         let confirms =
             (seams.build.newest >= CONFIRMED_EPOCHS).then(features::of_confirm_leadership);
-        let abilities = [store, users, confirms].into_iter().flatten();
+        let abilities =
+            [store, users, confirms, Some(features::of_share_leases())].into_iter().flatten();
         let registration = RegisterBroker {
             node_id: config.node_id,
             cluster_id: directories.metadata.cluster_id(),
@@ -325,7 +326,7 @@ impl BrokerParts<'_> {
     }
 
     /// Starts the share coordinators. Share partitions are loaded when members fetch from them.
-    fn shares(&self, replicas: &Arc<Replicas>, parts: &Parts) -> ShareServices {
+    fn shares(&self, replicas: &Arc<Replicas>, parts: &Parts, net: &NetServer) -> ShareServices {
         let Self { config, controller, seams, .. } = self;
         let shards =
             ShardSeams { clock: Arc::clone(&seams.clock), offload: Arc::clone(&seams.offload) };
@@ -349,6 +350,7 @@ impl BrokerParts<'_> {
             Arc::clone(&state),
             (Arc::clone(&seams.clock), Arc::clone(&seams.offload)),
             config.shares.defaults.clone(),
+            Arc::clone(net.response_budget()),
         );
         let partitions = SharePartitions::new(context, dead_letters);
         coordinator.start();

@@ -21,6 +21,7 @@
 //! - `schemas`: when the registry acknowledges a change
 //! - `searching`: a search finds the same, wherever it is interrupted; `offset_lookups`: what lies at given offsets
 //! - `share_fetches`: share sessions, long polls and dead letters
+//! - `share_leases`: locks that outlast their session, and their receipts
 //! - `share_sleepers`: delays, back-off and the order of keys; `sleeper_queue`: their node and its members
 //! - `share_start`: where a new share group begins
 //! - `share_state`: the durable state of share partitions, as another broker uses it
@@ -56,6 +57,7 @@ mod schemas;
 mod scrubbing;
 mod searching;
 mod share_fetches;
+mod share_leases;
 mod share_requests;
 mod share_sleepers;
 mod share_start;

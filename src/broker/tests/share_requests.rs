@@ -35,6 +35,12 @@ fn of_members(table: &mut impl Table, topic_id: Uuid) {
         }],
         ..Default::default()
     });
+    table.row(refused, move |_| own::acknowledge_receipts::AcknowledgeReceiptsRequest {
+        group_id: GROUP.into(),
+        topic_id,
+        acknowledge_type: 1,
+        receipts: vec![Default::default()],
+    });
     table.row(refused, move |_| share_acknowledge::ShareAcknowledgeRequest {
         group_id: Some(GROUP.into()),
         member_id: Some("m".into()),

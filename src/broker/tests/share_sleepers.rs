@@ -404,3 +404,27 @@ async fn reset_of_offsets_drops_all_sleepers() {
     assert_eq!(queue.member("b").await.acquire().await, [(2, 2, 1)]);
     queue.node.stop().await;
 }
+
+#[tokio::test]
+async fn sleepers_are_encoded_anew_only_while_the_budget_of_responses_has_room() {
+    for (budget_bytes, is_whole_batch) in [(1 << 20, false), (200_000, true)] {
+        let setting = format!("ottla.queued.max.response.bytes={budget_bytes}\n");
+        let queue = Queue::start_with(super::world::seams(), &setting).await;
+        queue.set("ottla.share.order", "key").await;
+        queue.produce(&[("a", 0, 100_000), ("a", 0, 5)]).await;
+        let delivery = queue.member("a").await.fetch(9).await;
+        assert_eq!(delivery.acquired, [(0, 0, 1)]);
+        assert_eq!(delivery.records().len() == 2, is_whole_batch);
+        queue.node.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn lag_leaves_out_deleted_records_although_nobody_fetches() {
+    let queue = Queue::start().await;
+    queue.produce(&[PLAIN; 5]).await;
+    assert_eq!(progress(&queue).await, (0, 5, 0, 0));
+    delete(&queue.admin, TOPIC, &[(0, 3)]).await;
+    assert_eq!(progress(&queue).await, (0, 2, 0, 0));
+    queue.node.stop().await;
+}

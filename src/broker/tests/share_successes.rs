@@ -41,6 +41,13 @@ impl Round<'_> {
             ..Default::default()
         })
         .await;
+        self.call(own::acknowledge_receipts::AcknowledgeReceiptsRequest {
+            group_id: group_id.clone(),
+            topic_id,
+            acknowledge_type: 1,
+            receipts: Vec::new(),
+        })
+        .await;
         self.call(own::alter_sleepers::AlterSleepersRequest {
             group_id: group_id.clone(),
             topic: topic_name.clone(),

@@ -238,7 +238,14 @@ impl Queue {
 
     pub async fn member(&self, id: &'static str) -> Member {
         let connection = self.node.connect().await;
-        Member { connection, id, topic_id: self.topic_id, epoch: 0, min_bytes: 1 }
+        Member {
+            connection,
+            id,
+            topic_id: self.topic_id,
+            epoch: 0,
+            min_bytes: 1,
+            lease: Uuid::nil(),
+        }
     }
 }
 
@@ -269,6 +276,7 @@ pub struct Delivery {
     /// First offset, last offset, delivery count.
     pub acquired: Vec<(i64, i64, i16)>,
     pub batches: Vec<Batch>,
+    pub has_more: bool,
 }
 
 impl Delivery {
@@ -283,6 +291,7 @@ pub struct Member {
     topic_id: Uuid,
     epoch: i32,
     pub min_bytes: i32,
+    pub lease: Uuid,
 }
 
 impl Member {
@@ -299,6 +308,7 @@ impl Member {
             max_records,
             batch_size: 500,
             share_acquire_mode: 1,
+            lease: self.lease,
             topics: vec![ShareFetchTopic { topic_id: self.topic_id, partitions }],
             ..Default::default()
         };
@@ -307,7 +317,7 @@ impl Member {
             let response = tokio::time::timeout(PATIENCE, response).await;
             let response = response.expect("waited for records").unwrap();
             assert_eq!(response.error_code, 0, "{response:?}");
-            let mut delivery = Delivery::default();
+            let mut delivery = Delivery { has_more: response.has_more, ..Delivery::default() };
             for partition in response.responses.into_iter().flat_map(|topic| topic.partitions) {
                 assert_eq!(partition.error_code, 0, "{:?}", partition.error_message);
                 let ranges = partition.acquired_records.iter();
@@ -323,6 +333,20 @@ impl Member {
 
     pub async fn acquire(&mut self) -> Vec<(i64, i64, i16)> {
         self.fetch(500).await.acquired
+    }
+
+    /// Says that a worker has the receipts of its lease.
+    pub async fn hand_out(&mut self) {
+        self.epoch += 1;
+        let request = ShareAcknowledgeRequest {
+            group_id: Some(GROUP.into()),
+            member_id: Some(self.id.into()),
+            share_session_epoch: self.epoch - 1,
+            lease: self.lease,
+            is_handed_out: true,
+            ..Default::default()
+        };
+        assert_eq!(self.connection.call(&request).await.unwrap().error_code, 0);
     }
 
     pub async fn acknowledge(&mut self, first: i64, last: i64, kind: AcknowledgeType) -> ErrorCode {

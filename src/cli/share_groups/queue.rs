@@ -37,7 +37,14 @@ pub(super) fn text(queue: &QueueOverview, now: TimestampMs, is_verbose: bool) ->
             };
         }
         None if queue.partitions.iter().any(|it| it.dead.is_some_and(|dead| dead > 0)) => {
-            text += "\nDead records are skipped. The group's config errors.deadletterqueue.topic.name keeps them.\n";
+            text += match queue.has_configs {
+                true => {
+                    "\nDead records are skipped. The group's config errors.deadletterqueue.topic.name keeps them.\n"
+                }
+                false => {
+                    "\nThe group's configs, which say where dead records go, could not be read. That takes DescribeConfigs on the group.\n"
+                }
+            };
         }
         None => {}
     }
@@ -206,7 +213,12 @@ mod tests {
             dead_letters: Some(letters),
             backoff_ms: Vec::new(),
             orders_keys: true,
+            has_configs: true,
         };
+        for has_configs in [true, false] {
+            let queue = QueueOverview { dead_letters: None, has_configs, ..queue.clone() };
+            assert_eq!(text(&queue, TimestampMs(0), false).contains("are skipped"), has_configs);
+        }
         let text = text(&queue, TimestampMs(180_000), false);
         let lines = text.lines().filter(|line| !line.is_empty());
         let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");

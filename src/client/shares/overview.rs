@@ -34,6 +34,8 @@ pub struct QueueOverview {
     pub backoff_ms: Vec<u32>,
     /// True with `ottla.share.order=key`.
     pub orders_keys: bool,
+    /// False if the group's configs could not be read.
+    pub has_configs: bool,
 }
 
 /// One partition of a queue. None stands for what is not known.
@@ -110,13 +112,14 @@ impl Cluster {
         let known = offsets.into_iter().map(|(it, at)| (it.clone(), QueuePartition::new(it, at)));
         let mut partitions: BTreeMap<TopicPartition, QueuePartition> = known.collect();
         self.add_from_leaders(&group, &mut partitions).await?;
-        let configs = self.group_configs(group_id).await.unwrap_or_default();
+        let configs = self.group_configs(group_id).await;
+        let (has_configs, configs) = (configs.is_ok(), configs.unwrap_or_default());
         let pauses = value(&configs, "ottla.share.backoff.ms").split(',');
         let backoff_ms = pauses.filter_map(|pause| pause.trim().parse().ok()).collect();
         let orders_keys = value(&configs, "ottla.share.order").eq_ignore_ascii_case("key");
         let dead_letters = self.letters_named_in(&configs).await;
         let partitions = partitions.into_values().collect();
-        Ok(QueueOverview { group, partitions, dead_letters, backoff_ms, orders_keys })
+        Ok(QueueOverview { group, partitions, dead_letters, backoff_ms, orders_keys, has_configs })
     }
 
     /// The dead-letter topic that a group's configs name.
@@ -195,7 +198,7 @@ impl Cluster {
     }
 
     /// Returns nothing from a broker that is not Ottla.
-    async fn describe_at(
+    pub(super) async fn describe_at(
         &self,
         leader: NodeId,
         request: DescribeSharePartitionsRequest,

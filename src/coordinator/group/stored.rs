@@ -125,6 +125,8 @@ message! {
         client_id: Str [0..];
         client_host: Str [0..];
         subscribed_topic_names: Vec<Str> [0..];
+        /// Ottla's own: as in ShareGroupHeartbeat.
+        is_gateway: bool [0.., tag 10_000];
     }
 
     /// Key 11: a share group.

@@ -84,8 +84,8 @@ pub(super) fn with_audit(row: DispatchRow, parts: &Parts) -> DispatchRow {
         | ListPartitionReassignments | ListTransactions | Metadata | OffsetFetch | OffsetForLeaderEpoch | SearchRecords
         | ShareGroupDescribe | StreamsGroupDescribe | VerifyLogs | VerifyMirror | VerifyRemoteLog
         // The work of producers and consumers.
-        | AddOffsetsToTxn | AddPartitionsToTxn | ConsumerGroupHeartbeat | EndTxn | GetTelemetrySubscriptions | Heartbeat
-        | InitProducerId | JoinGroup | Produce | PushTelemetry | SaslAuthenticate | SaslHandshake | ShareAcknowledge
+        | AcknowledgeReceipts | AddOffsetsToTxn | AddPartitionsToTxn | ConsumerGroupHeartbeat | EndTxn
+        | GetTelemetrySubscriptions | Heartbeat | InitProducerId | JoinGroup | Produce | PushTelemetry | SaslAuthenticate | SaslHandshake | ShareAcknowledge
         | ShareFetch | ShareGroupHeartbeat | StreamsGroupHeartbeat | StreamsGroupTopologyDescriptionUpdate | SyncGroup
         | TxnOffsetCommit
         // Between nodes, or not served.

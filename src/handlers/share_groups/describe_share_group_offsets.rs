@@ -7,12 +7,13 @@
 //! costs only the lag. Sleepers that are due are part of the lag; tagged fields count the others.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use futures::future::join_all;
 
 use crate::dispatch::{Call, Handler, Outcome};
-use crate::ends::ends;
+use crate::ends::{ends, listed};
 use crate::groups::lookup::caller;
 use crate::large::{Describe, keep_first};
 use ottla_coordinator::group_coordinator::{GroupCaller, GroupCoordinator};
@@ -25,7 +26,7 @@ use ottla_protocol::messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsResponseTopic,
 };
 use ottla_protocol::{Estimate, Str};
-use ottla_replication::Replicas;
+use ottla_replication::{ListOffset, Replicas};
 use ottla_shares::state_client::{ShareStateClient, ShareStateSummary};
 use ottla_types::share::SharePartitionKey;
 use ottla_types::{ErrorCode, Offset, TopicId, TopicName, TopicPartition};
@@ -96,9 +97,17 @@ impl DescribeShareGroupOffsets {
         };
         let image = self.metadata.image();
         let summaries = summaries(&self.state, &image, &group.group_id, &topics).await?;
-        let lagging = summaries.keys().filter(|_| caller.version >= LAG_VERSION).cloned().collect();
-        let ends = ends(&self.replicas, self.state.connections(), lagging).await;
-        Ok(topics.into_iter().map(|topic| described(&image, topic, &summaries, &ends)).collect())
+        let lagging: Vec<_> =
+            summaries.keys().filter(|_| caller.version >= LAG_VERSION).cloned().collect();
+        let (replicas, connections) = (&self.replicas, self.state.connections());
+        let starts = listed(replicas, connections, lagging.clone(), ListOffset::EARLIEST);
+        let (starts, ends) = tokio::join!(biased; starts, ends(replicas, connections, lagging));
+        let logs = ends.into_iter().map(|(partition, end)| {
+            let start = starts.get(&partition).copied().unwrap_or_default();
+            (partition, start..end)
+        });
+        let logs = logs.collect();
+        Ok(topics.into_iter().map(|topic| described(&image, topic, &summaries, &logs)).collect())
     }
 }
 
@@ -161,7 +170,7 @@ fn described(
     image: &Image,
     requested: DescribeShareGroupOffsetsRequestTopic,
     summaries: &Summaries,
-    ends: &BTreeMap<TopicPartition, Offset>,
+    logs: &BTreeMap<TopicPartition, Range<Offset>>,
 ) -> DescribeShareGroupOffsetsResponseTopic {
     let name = TopicName::new(&requested.topic_name);
     let partitions = requested.partitions.iter().map(|&partition_index| {
@@ -171,7 +180,7 @@ fn described(
             partition_index,
             start_offset: summary.and_then(|it| it.start_offset).map_or(-1, |offset| offset.0),
             leader_epoch: summary.map_or(0, |it| it.leader_epoch.0),
-            lag: summary.and_then(|it| lag(it, *ends.get(&partition)?)).unwrap_or(-1),
+            lag: summary.and_then(|it| lag(it, logs.get(&partition)?)).unwrap_or(-1),
             sleeping: summary.map_or(0, |it| it.sleepers.sleeping),
             lost_sleepers: summary.map_or(0, |it| it.sleepers.lost),
             due_sleepers: summary.map_or(0, |it| it.sleepers.due),
@@ -186,11 +195,12 @@ fn described(
 }
 
 /// The number of offsets that are not complete, with the sleepers that are due. An operator may have set
-/// the start beyond the end.
-fn lag(summary: &ShareStateSummary, end: Offset) -> Option<i64> {
+/// the start beyond the end. It passes deleted records only with the next fetch.
+fn lag(summary: &ShareStateSummary, log: &Range<Offset>) -> Option<i64> {
     let complete = i64::from(summary.delivery_complete_count?);
-    let in_log = end.0.saturating_sub(summary.start_offset?.0).saturating_sub(complete).max(0);
-    Some(in_log.saturating_add(summary.sleepers.due))
+    let in_window =
+        log.end.0.saturating_sub(summary.start_offset?.0).saturating_sub(complete).max(0);
+    Some(in_window.saturating_add(summary.sleepers.due).min(log.end.since(log.start).max(0)))
 }
 
 impl Describe for DescribeShareGroupOffsets {

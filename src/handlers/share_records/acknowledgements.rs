@@ -19,6 +19,8 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Acknowledging<'a> {
     pub partitions: &'a SharePartitions,
     pub session: &'a ShareSession,
+    /// The session's member, or one of its leases.
+    pub holder: &'a str,
     pub settings: &'a ShareSettings,
     /// True if the request says that it renews locks.
     pub may_renew: bool,
@@ -60,34 +62,35 @@ impl Acknowledging<'_> {
                 acknowledgement.kind = AcknowledgeType::Undelivered;
             }
         }
-        let ShareSession { group, member, .. } = self.session;
-        let key = key_of(group, id);
-        self.partitions.acknowledge(&key, member, &acknowledgements, self.settings).map(Some)
+        let key = key_of(&self.session.group, id);
+        self.partitions.acknowledge(&key, self.holder, &acknowledgements, self.settings).map(Some)
     }
 }
 
 impl Unconfirmed {
     /// Waits until all are stored, and returns the error of each partition.
     pub async fn confirmed(self) -> BTreeMap<TopicIdPartition, Option<ShareError>> {
-        let results = self.0.into_iter().map(|(id, applied)| async move {
-            let stored = match applied {
-                Ok(Some(stored)) => tokio::time::timeout(STORE_TIMEOUT, stored).await,
-                Ok(None) => return (id, None),
-                Err(error) => return (id, Some(error)),
-            };
-            let error = match stored {
-                Ok(Ok(result)) => result.err(),
-                // The share partition was closed while it wrote.
-                Ok(Err(_)) => Some(ErrorCode::NotLeaderOrFollower.into()),
-                Err(_) => Some(ShareError::new(
-                    ErrorCode::CoordinatorNotAvailable,
-                    "The share coordinator has not stored the acknowledgements yet. They may still take \
-                     effect, or the records are delivered again.",
-                )),
-            };
-            (id, error)
-        });
+        let results =
+            self.0.into_iter().map(|(id, applied)| async move { (id, confirmed(applied).await) });
         futures::future::join_all(results).await.into_iter().collect()
+    }
+}
+
+/// Waits until what was applied is stored, and returns its error.
+pub(super) async fn confirmed(applied: Result<Option<Stored>, ShareError>) -> Option<ShareError> {
+    let stored = match applied {
+        Ok(stored) => tokio::time::timeout(STORE_TIMEOUT, stored?).await,
+        Err(error) => return Some(error),
+    };
+    match stored {
+        Ok(Ok(result)) => result.err(),
+        // The share partition was closed while it wrote.
+        Ok(Err(_)) => Some(ErrorCode::NotLeaderOrFollower.into()),
+        Err(_) => Some(ShareError::new(
+            ErrorCode::CoordinatorNotAvailable,
+            "The share coordinator has not stored the acknowledgements yet. They may still take effect, or \
+             the records are delivered again.",
+        )),
     }
 }
 

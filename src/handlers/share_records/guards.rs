@@ -8,6 +8,9 @@ use ottla_protocol::messages::share_acknowledge::{
     ShareAcknowledgeRequest, ShareAcknowledgeResponse,
 };
 use ottla_protocol::messages::share_fetch::{ShareFetchRequest, ShareFetchResponse};
+use ottla_protocol::own::acknowledge_receipts::{
+    AcknowledgeReceiptsRequest, AcknowledgeReceiptsResponse,
+};
 use ottla_protocol::own::alter_sleepers::{AlterSleepersRequest, AlterSleepersResponse};
 use ottla_protocol::own::describe_share_partitions::{
     DescribeSharePartitionsRequest, DescribeSharePartitionsResponse,
@@ -37,6 +40,16 @@ impl Guarded for ShareAcknowledgeRequest {
         let refusal =
             || ShareAcknowledgeResponse { error_code: GROUP_DENIED, ..Default::default() };
         Verdict::of(may_read_group(rights, self.group_id.as_ref()), refusal)
+    }
+}
+
+impl Guarded for AcknowledgeReceiptsRequest {
+    const NEEDS: Needs = &[&[(Read, Group)], &[(Read, Topic)]];
+
+    fn guard(&mut self, _: i16, rights: &Rights) -> Verdict<Self::Response> {
+        let refusal =
+            || AcknowledgeReceiptsResponse { error_code: GROUP_DENIED, ..Default::default() };
+        Verdict::of(rights.group(Read, &self.group_id), refusal)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Checks who sends a ShareFetch or a ShareAcknowledge, and tells that member of new leaders.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use ottla_metadata::Image;
 use ottla_node::connections::endpoint;
@@ -8,7 +9,9 @@ use ottla_node::security::Rights;
 use ottla_protocol::Str;
 use ottla_protocol::messages::share_acknowledge::{ShareLeader, ShareNodeEndpoint};
 use ottla_security::acl::Operation;
+use ottla_security::lease::Lease;
 use ottla_shares::in_flight::ShareError;
+use ottla_shares::leases;
 use ottla_types::{ErrorCode, NodeId, PartitionId, TopicId, TopicIdPartition};
 
 /// Kafka's limit: a UUID with its dashes.
@@ -32,6 +35,20 @@ pub(super) fn identify<'a>(
     let member = member.filter(|id| (1..=MAX_MEMBER_ID_CHARS).contains(&id.chars().count()));
     let member = member.ok_or_else(|| invalid("A member's id has 1 to 36 characters."))?;
     Ok((group, member))
+}
+
+/// The user to whom leases belong. Without access rules all users are one.
+pub(super) fn principal(rights: Option<&Rights>) -> &str {
+    rights.map_or("", Rights::principal)
+}
+
+/// Returns the holder for the `lease` field of a request, if that is set.
+pub(super) fn lease_holder(
+    lease: uuid::Uuid,
+    rights: Option<&Rights>,
+    member: &str,
+) -> Option<Arc<str>> {
+    Lease::in_field(lease).map(|lease| leases::holder(lease, principal(rights), member))
 }
 
 pub(super) fn partition_id(topic_id: uuid::Uuid, index: i32) -> TopicIdPartition {

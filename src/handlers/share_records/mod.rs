@@ -2,11 +2,13 @@
 //! partition answers. Read `share_fetch` first.
 //!
 //! - `share_acknowledge`: acknowledgements without a fetch; `acknowledgements`: what both APIs do with them
+//! - `acknowledge_receipts`: Ottla's own acknowledgements without a session
 //! - `member`: checks who sends a request, and tells it of new leaders
 //! - `describe_share_partitions`: Ottla's own view of what is in flight
 //! - `sleepers`: Ottla's own requests about records that wait for a time
 //! - `guards`: the rights that each API needs
 
+mod acknowledge_receipts;
 mod acknowledgements;
 mod describe_share_partitions;
 mod guards;
@@ -21,6 +23,7 @@ use crate::dispatch::DispatchRow;
 use crate::leadership::while_leading;
 use crate::parts::{BrokerWork, Parts};
 
+use acknowledge_receipts::AcknowledgeReceipts;
 use describe_share_partitions::DescribeSharePartitions;
 use share_acknowledge::ShareAcknowledge;
 use share_fetch::ShareFetchHandler;
@@ -37,6 +40,10 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
             max_bytes: parts.config.fetch_max_bytes,
         }),
         DispatchRow::new(ShareAcknowledge { partitions: partitions(), metadata: parts.metadata() }),
+        DispatchRow::new(AcknowledgeReceipts {
+            partitions: partitions(),
+            metadata: parts.metadata(),
+        }),
         DispatchRow::new(DescribeSharePartitions { partitions: partitions() }),
         DispatchRow::new(DescribeSleepers { partitions: partitions() }),
         DispatchRow::new(AlterSleepers { partitions: partitions() }),

@@ -1,12 +1,12 @@
 //! ShareAcknowledge (key 79), versions 1-2. It also ends the wait of the session's last ShareFetch.
 //!
-//! Unlike in Kafka, a tagged field lets a member release records without a delivery being counted.
+//! Unlike in Kafka, tagged fields let a member release records without a delivery being counted, and act for a lease.
 
 use std::sync::Arc;
 
 use super::acknowledgements::Acknowledging;
 use super::member::{
-    NewLeaders, check_access, error_fields, identify, lock_timeout_ms, partition_id,
+    NewLeaders, check_access, error_fields, identify, lease_holder, lock_timeout_ms, partition_id,
 };
 use crate::dispatch::{Call, Handler, Outcome};
 use ottla_metadata::MetadataSource;
@@ -61,9 +61,15 @@ impl ShareAcknowledge {
         check_known(requested.clone().map(|(id, _)| id), &image)?;
         let session = self.partitions.continue_session(ids, request.share_session_epoch)?;
         let settings = self.partitions.settings(&session.group);
+        let lease = lease_holder(request.lease, rights.as_ref(), &session.member);
+        let holder = lease.as_deref().unwrap_or(&session.member);
+        if request.is_handed_out {
+            session.note_handed_out(holder);
+        }
         let acknowledging = Acknowledging {
             partitions: &self.partitions,
             session: &session,
+            holder,
             settings: &settings,
             may_renew: request.is_renew_ack,
             is_undelivered: request.is_undelivered,

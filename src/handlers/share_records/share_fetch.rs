@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use super::acknowledgements::Acknowledging;
 use super::member::{
-    NewLeaders, check_access, error_fields, identify, lock_timeout_ms, partition_id,
+    NewLeaders, check_access, error_fields, identify, lease_holder, lock_timeout_ms, partition_id,
 };
 use crate::dispatch::{Call, Handler, Outcome};
 use ottla_metadata::{Image, MetadataSource};
@@ -22,7 +22,7 @@ use ottla_protocol::messages::share_fetch::{
     ShareFetchTopicResponse,
 };
 use ottla_shares::SharePartitions;
-use ottla_shares::fetch::{Delivery, ShareFetch, ShareFetchLimits};
+use ottla_shares::fetch::{Delivery, Fetched, ShareFetch, ShareFetchLimits};
 use ottla_shares::in_flight::{AcquireLimits, AcquireMode, ShareError};
 use ottla_shares::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession, check_known};
 use ottla_types::{Clock, ErrorCode, TopicIdPartition};
@@ -76,6 +76,7 @@ impl ShareFetchHandler {
         let acknowledging = Acknowledging {
             partitions: &self.partitions,
             session: &session,
+            holder: &session.member,
             settings: &settings,
             may_renew: request.is_renew_ack,
             is_undelivered: false,
@@ -86,19 +87,26 @@ impl ShareFetchHandler {
         if is_final {
             self.partitions.close_session(&session);
         }
-        let fetches = !is_final && limits.acquire.max_records > 0 && limits.max_bytes > 0;
+        let lease = lease_holder(request.lease, rights.as_ref(), &session.member);
+        let wants_any = limits.acquire.max_records > 0 || lease.is_some();
+        let fetches = !is_final && wants_any && limits.max_bytes > 0;
         let partitions = Arc::clone(&self.partitions);
-        let fetch =
-            fetches.then(|| ShareFetch::begin(partitions, session, settings, limits, check_access));
+        let fetch = fetches.then(|| {
+            ShareFetch::begin(partitions, (session, lease), settings, limits, check_access)
+        });
         let listener = Arc::clone(&context.listener);
         Ok(Outcome::in_turn(async move {
             let errors = unconfirmed.confirmed().await;
-            let deliveries = match fetch {
+            let Fetched { deliveries, has_more } = match fetch {
                 Some(fetch) => fetch.run().await,
-                None => BTreeMap::new(),
+                None => Fetched::default(),
             };
             let response = response(deliveries, errors, &self.metadata.image(), &listener);
-            ShareFetchResponse { acquisition_lock_timeout_ms: lock_timeout_ms, ..response }
+            ShareFetchResponse {
+                acquisition_lock_timeout_ms: lock_timeout_ms,
+                has_more,
+                ..response
+            }
         }))
     }
 

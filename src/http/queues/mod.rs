@@ -4,8 +4,10 @@
 //! - `routes`: the requests; `rows`: records as JSON
 //! - `sessions`: the sessions of this node; `session`: one member of a share group, which a user's clients
 //!   of that group and topic share
-//! - `receipts`: who may settle which record
+//! - `receipts`: the text of receipts, and how any node settles them
+//! - `pinned`: the member for clusters with brokers of 0.3.0, whose receipts only this node can settle
 
+mod pinned;
 mod receipts;
 mod routes;
 mod rows;

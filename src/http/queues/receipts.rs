@@ -1,185 +1,75 @@
-//! The receipts of the records that a session has handed out.
+//! The text of receipts, and how any node settles them. A node knows nothing about the receipts that it gave: only
+//! the leader of a record can tell whether one is valid.
 //!
-//! The brokers see one member for all clients of a session. If a lock ends and the record goes to another
-//! client, they would take the first client's acknowledgement for the second's. Receipts tell the two apart.
-
-use std::collections::BTreeMap;
-use std::fmt;
-use std::sync::Arc;
+//! The text is `TOPIC ID.PARTITION.OFFSET.PROOF.CHECKSUM`. The checksum only tells a garbled one from a stale one.
 
 use crate::rest::error::RestError;
-use ottla_types::{Monotonic, NodeId, Offset, PartitionId};
+use ottla_client::shares::consumer::Acknowledgement;
+use ottla_client::shares::receipts::Receipt;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_types::ids::{uuid_from_base64, uuid_to_base64};
+use ottla_types::{ErrorCode, Offset, PartitionId, TopicId, TopicIdPartition, TopicName};
 
-/// Names one delivery of a record.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Receipt {
-    pub node: NodeId,
-    pub partition: PartitionId,
-    pub offset: Offset,
-    /// Random, and new with each response.
-    pub token: u64,
+pub(super) fn text(Receipt { id, offset, proof }: &Receipt) -> String {
+    let (topic_id, proof) = (uuid_to_base64(id.topic_id.0), uuid_to_base64(*proof));
+    let body = format!("{topic_id}.{}.{}.{proof}", id.partition.0, offset.0);
+    format!("{body}.{}", checksum(&body))
 }
 
-impl Receipt {
-    /// Reads a receipt that was sent to the node `here`.
-    pub fn read(text: &str, here: NodeId) -> Result<Receipt, RestError> {
-        let receipt = Receipt::parse(text).ok_or_else(|| {
-            RestError::invalid(
-                "this is no receipt: send the 'receipt' of a fetched record unchanged",
-            )
-        })?;
-        if receipt.node != here {
+pub(super) fn parse(text: &str) -> Option<Receipt> {
+    let (body, _) = text.rsplit_once('.').filter(|(body, sum)| checksum(body) == *sum)?;
+    let mut parts = body.splitn(4, '.');
+    let topic_id = TopicId(uuid_from_base64(parts.next()?).ok()?);
+    let id = TopicIdPartition { topic_id, partition: PartitionId(parts.next()?.parse().ok()?) };
+    let offset = Offset(parts.next()?.parse().ok()?);
+    Some(Receipt { id, offset, proof: uuid_from_base64(parts.next()?).ok()? })
+}
+
+fn checksum(body: &str) -> String {
+    format!("{:08x}", crc32c::crc32c(body.as_bytes()))
+}
+
+/// Returns the outcome of each receipt. `cluster` is the user's client.
+pub(super) async fn settle(
+    cluster: &Cluster,
+    (group, topic): (&str, &str),
+    receipts: &[Receipt],
+    acknowledgement: Acknowledgement,
+) -> Vec<Result<(), RestError>> {
+    let topic = TopicName::new(topic);
+    let outcomes = cluster.acknowledge_receipts((group, &topic), receipts, acknowledgement).await;
+    outcomes.into_iter().map(|outcome| outcome.map_err(error)).collect()
+}
+
+fn error(failure: ClientFailure) -> RestError {
+    match failure {
+        ClientFailure::Refused { code: ErrorCode::InvalidRecordState, message: Some(reason) } => {
             let message = format!(
-                "node {} gave this receipt, and this is node {here}: use the base_uri that came with \
-                 the record",
-                receipt.node
+                "this receipt is not valid: {reason}. A record that was not settled is delivered again, with a new receipt"
             );
-            return Err(RestError::new(42_101, message));
+            RestError::new(40_904, message)
         }
-        Ok(receipt)
-    }
-
-    fn parse(text: &str) -> Option<Receipt> {
-        let mut parts = text.splitn(4, '-');
-        Some(Receipt {
-            node: NodeId(parts.next()?.parse().ok()?),
-            partition: PartitionId(parts.next()?.parse().ok()?),
-            offset: Offset(parts.next()?.parse().ok()?),
-            token: u64::from_str_radix(parts.next().filter(|it| it.len() == 16)?, 16).ok()?,
-        })
-    }
-
-    fn record(&self) -> (PartitionId, Offset) {
-        (self.partition, self.offset)
-    }
-}
-
-impl fmt::Display for Receipt {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}-{}-{:016x}", self.node.0, self.partition.0, self.offset.0, self.token)
-    }
-}
-
-/// The error for a receipt whose record is not held under it.
-pub(super) fn stale() -> RestError {
-    let message = "this receipt is not valid for this group and topic: it was used already, or its lock \
-                   has ended. A record that was not settled is delivered again, with a new receipt";
-    RestError::new(40_904, message)
-}
-
-#[derive(Debug)]
-struct Holder {
-    token: u64,
-    user: Arc<str>,
-    locked_until: Monotonic,
-}
-
-/// The last delivery of each record that is out.
-#[derive(Debug, Default)]
-pub(super) struct Receipts(BTreeMap<(PartitionId, Offset), Holder>);
-
-impl Receipts {
-    /// Notes a delivery. The receipt of an earlier one is stale from now on.
-    pub fn add(&mut self, receipt: &Receipt, user: &Arc<str>, locked_until: Monotonic) {
-        let holder = Holder { token: receipt.token, user: Arc::clone(user), locked_until };
-        self.0.insert(receipt.record(), holder);
-    }
-
-    /// Returns the end of the record's lock, if `user` may settle it with this receipt.
-    pub fn check(
-        &self,
-        receipt: &Receipt,
-        user: &str,
-        now: Monotonic,
-    ) -> Result<Monotonic, RestError> {
-        let holder = self.holder(receipt).filter(|it| it.locked_until > now).ok_or_else(stale)?;
-        if &*holder.user != user {
-            let message = "another user has fetched this record, and only that user can settle it";
-            return Err(RestError::new(40_301, message));
-        }
-        Ok(holder.locked_until)
-    }
-
-    pub fn renew(&mut self, receipt: &Receipt, locked_until: Monotonic) {
-        let holder = self.0.get_mut(&receipt.record()).filter(|it| it.token == receipt.token);
-        if let Some(holder) = holder {
-            holder.locked_until = locked_until;
-        }
-    }
-
-    /// Ends a receipt. A released record may have a new one already, which stays.
-    pub fn remove(&mut self, receipt: &Receipt) {
-        if self.has(receipt) {
-            self.0.remove(&receipt.record());
-        }
-    }
-
-    pub fn remove_expired(&mut self, now: Monotonic) {
-        self.0.retain(|_, holder| holder.locked_until > now);
-    }
-
-    pub fn has(&self, receipt: &Receipt) -> bool {
-        self.holder(receipt).is_some()
-    }
-
-    pub fn count(&self) -> usize {
-        self.0.len()
-    }
-
-    fn holder(&self, receipt: &Receipt) -> Option<&Holder> {
-        self.0.get(&receipt.record()).filter(|holder| holder.token == receipt.token)
+        failure => failure.into(),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
+    use uuid::Uuid;
 
     use super::*;
 
-    const FIRST: Receipt =
-        Receipt { node: NodeId(1), partition: PartitionId(2), offset: Offset(30), token: 0xab };
-
-    fn at(seconds: u64) -> Monotonic {
-        Monotonic(Duration::from_secs(seconds))
-    }
-
     #[test]
-    fn receipt_is_read_only_whole_and_on_its_node() {
-        assert_eq!(Receipt::read(&FIRST.to_string(), NodeId(1)), Ok(FIRST));
-        for (text, code) in [
-            ("2-2-30-00000000000000ab", 42_101),
-            ("1-2-30-00000000000000a", 422),
-            ("1-2-30-00000000000000ab-", 422),
-            ("1-2--30-00000000000000ab", 422),
-            ("1-2-30", 422),
-            ("", 422),
-        ] {
-            assert_eq!(Receipt::read(text, NodeId(1)).map_err(|it| it.code), Err(code), "{text}");
+    fn receipt_is_read_only_whole_and_unchanged() {
+        let id =
+            TopicIdPartition { topic_id: TopicId(Uuid::from_u128(7)), partition: PartitionId(2) };
+        let receipt = Receipt { id, offset: Offset(30), proof: Uuid::max() };
+        let text = text(&receipt);
+        assert_eq!(parse(&text), Some(receipt));
+        for at in 0..text.len() {
+            let other = if &text[at..=at] == "1" { "2" } else { "1" };
+            assert_eq!(parse(&[&text[..at], other, &text[at + 1..]].concat()), None, "{at}");
+            assert_eq!(parse(&text[..at]), None, "{at}");
         }
-    }
-
-    #[test]
-    fn only_the_last_receipt_settles_and_only_for_its_user_while_its_lock_lasts() {
-        let second = Receipt { token: 0xcd, ..FIRST };
-        let mut receipts = Receipts::default();
-        let check = |receipts: &Receipts, receipt: &Receipt, user: &str, now: u64| {
-            receipts.check(receipt, user, at(now)).map_err(|error| error.code)
-        };
-        receipts.add(&FIRST, &"ada".into(), at(30));
-        assert_eq!(check(&receipts, &FIRST, "ada", 29), Ok(at(30)));
-        assert_eq!(check(&receipts, &FIRST, "bob", 29), Err(40_301));
-        assert_eq!(check(&receipts, &FIRST, "ada", 30), Err(40_904));
-        receipts.renew(&FIRST, at(50));
-        assert_eq!(check(&receipts, &FIRST, "ada", 30), Ok(at(50)));
-
-        receipts.add(&second, &"ada".into(), at(60));
-        assert_eq!(check(&receipts, &FIRST, "ada", 31), Err(40_904));
-        receipts.renew(&FIRST, at(99));
-        receipts.remove(&FIRST);
-        receipts.remove_expired(at(59));
-        assert_eq!(check(&receipts, &second, "ada", 59), Ok(at(60)));
-        receipts.remove_expired(at(60));
-        assert_eq!(receipts.count(), 0);
     }
 }

@@ -13,8 +13,10 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::memory::delivery::Delivery;
 use crate::node::Node;
-use crate::queues::receipts::{Receipt, stale};
+use crate::queues::pinned::receipts::{Receipt, stale};
+use crate::queues::receipts;
 use crate::queues::rows::Converter;
+use crate::queues::session;
 use crate::rest::base::BaseUrl;
 use crate::rest::embedded::Decoder;
 use crate::rest::error::RestError;
@@ -23,6 +25,7 @@ use crate::rest::media::Format;
 use crate::rest::schemas::SchemaReader;
 use crate::rights::{UserRights, on_group, on_topic};
 use ottla_client::shares::consumer::Acknowledgement;
+use ottla_metadata::features::knows_share_leases;
 use ottla_protocol::ApiKey;
 use ottla_security::acl::Operation;
 
@@ -82,7 +85,7 @@ struct Fetched {
     /// The time in which the records have to be settled or renewed.
     #[serde(skip_serializing_if = "Option::is_none")]
     lock_ms: Option<u128>,
-    /// The URL of the queue on this node, which alone takes the receipts.
+    /// The URL of the queue, as the request has named it.
     base_uri: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     warning: Option<String>,
@@ -115,11 +118,16 @@ pub(super) async fn fetch(
     check_queue(&node, &topic)?;
     node.within_quota(&rights, ApiKey::ShareFetch).await?;
     let cluster = node.clients.shared_by(&rights)?;
-    let session = node.queues.open((&group, &topic), (node.id(), cluster, &node.reading))?;
+    let is_pinned =
+        node.image().brokers.values().any(|it| !it.fenced && !knows_share_leases(&it.features));
+    let session =
+        node.queues.open((&group, &topic), (node.id(), cluster, &node.reading), is_pinned)?;
     let user: Arc<str> = rights.principal().into();
     // The response is counted from the moment at which it is returned.
     let (delivery, written) = Delivery::new(node.memory.responses.charge(0));
-    let mut fetched = session.fetch(&user, limits, written).await?.into_iter();
+    let session::Fetched { records: fetched, lock_duration, locks } =
+        session.fetch(&user, limits, written).await?;
+    let mut fetched = fetched.into_iter();
     let allowed = rights.current();
 
     let (mut records, mut size_bytes) = (Vec::new(), 0);
@@ -128,17 +136,17 @@ pub(super) async fn fetch(
         && size_bytes < MAX_JSON_BYTES
         && let Some((receipt, record)) = fetched.next()
     {
-        let row = to_raw_value(&converter.row(&receipt, &record).await).map_err(unwritable)?;
+        let row = to_raw_value(&converter.row(receipt, &record).await).map_err(unwritable)?;
         size_bytes += row.get().len();
         reservation.resize(size_bytes);
         records.push(row);
     }
-    let rest: Vec<Receipt> = fetched.map(|(receipt, _)| receipt).collect();
-    session.release_undelivered(&user, &rest).await;
+    drop(fetched);
+    session.hand_over(&user, locks, records.len()).await;
     allowed?;
 
     let fetched = Fetched {
-        lock_ms: (!records.is_empty()).then(|| session.lock_duration().as_millis()),
+        lock_ms: (!records.is_empty()).then_some(lock_duration.as_millis()),
         warning: session.trouble().filter(|_| records.is_empty()).map(|it| it.to_string()),
         base_uri: base.with(&["queues", &group, &topic]),
         records,
@@ -158,7 +166,7 @@ fn check_queue(node: &Node, topic: &str) -> Result<(), RestError> {
     image.topic(topic).map(drop).ok_or_else(|| RestError::no_topic(topic))
 }
 
-/// A session may have fetched its records before this request came, so no broker would see the request.
+/// A fetch that finds no records asks no broker, so the node has to check it.
 fn as_member(rights: UserRights, group: &str, topic: &str) -> Result<UserRights, RestError> {
     Ok(rights
         .with([on_group(Operation::Read, group), on_topic(Operation::Read, topic)].concat())?)
@@ -242,22 +250,30 @@ pub(super) async fn settle(
     if matches!(settlement, Settlement::Renew) {
         check_renewal(&node, &group)?;
     }
-    let read: Vec<_> = texts.iter().map(|text| Receipt::read(text, node.id())).collect();
-    let receipts: Vec<Receipt> = read.iter().flatten().copied().collect();
-    let mut outcomes = vec![Err(stale()); receipts.len()];
-    for session in node.queues.holding((&group, &topic), &receipts) {
-        let settled =
-            session.settle(rights.principal(), &receipts, settlement.acknowledgement()).await;
-        // To all sessions but its own a receipt is stale.
-        for (outcome, settled) in outcomes.iter_mut().zip(settled) {
-            if settled != Err(stale()) {
-                *outcome = settled;
-            }
+    let (queue, acknowledgement) = ((&*group, &*topic), settlement.acknowledgement());
+    let read: Vec<Read> = texts.iter().map(|text| Read::of(text, &node)).collect();
+    let (mut leased, mut pinned) = (Vec::new(), Vec::new());
+    for one in &read {
+        match one {
+            Read::Leased(receipt) => leased.push(*receipt),
+            Read::Pinned(receipt) => pinned.push(*receipt),
+            Read::Invalid(_) => {}
         }
     }
-    let (mut outcomes, mut succeeded, mut failed) = (outcomes.into_iter(), 0, Vec::new());
+    let cluster = node.clients.shared_by(&rights)?;
+    let (leased, pinned) = tokio::join!(
+        receipts::settle(&cluster, queue, &leased, acknowledgement),
+        node.queues.settle_pinned(queue, rights.principal(), &pinned, acknowledgement),
+    );
+    let (mut leased, mut pinned) = (leased.into_iter(), pinned.into_iter());
+    let (mut succeeded, mut failed) = (0, Vec::new());
     for (receipt, read) in texts.into_iter().zip(read) {
-        match read.and_then(|_| outcomes.next().unwrap_or_else(|| Err(stale()))) {
+        let outcome = match read {
+            Read::Leased(_) => leased.next(),
+            Read::Pinned(_) => pinned.next(),
+            Read::Invalid(error) => Some(Err(error)),
+        };
+        match outcome.unwrap_or_else(|| Err(stale())) {
             Ok(()) => succeeded += 1,
             Err(error) => failed.push(FailedReceipt { receipt, error }),
         }
@@ -265,6 +281,20 @@ pub(super) async fn settle(
     let error = failed.first().map(|first| first.error.clone());
     let status = error.as_ref().map_or(StatusCode::OK, RestError::status);
     Ok((status, Json(Settled { error, succeeded, failed })).into_response())
+}
+
+/// A receipt in a request.
+enum Read {
+    Leased(ottla_client::shares::receipts::Receipt),
+    Pinned(Receipt),
+    Invalid(RestError),
+}
+
+impl Read {
+    fn of(text: &str, node: &Node) -> Read {
+        let pinned = || Receipt::read(text, node.id()).map_or_else(Read::Invalid, Read::Pinned);
+        receipts::parse(text).map_or_else(pinned, Read::Leased)
+    }
 }
 
 /// The brokers would refuse it with the same code as a stale receipt.

@@ -10,7 +10,6 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde::Serialize;
 
-use crate::queues::receipts::Receipt;
 use crate::rest::embedded::{Decoder, Shown};
 use crate::rest::media::Format;
 use ottla_client::consumed::ConsumedRecord;
@@ -69,13 +68,13 @@ pub(super) struct Converter {
 }
 
 impl Converter {
-    pub async fn row<'a>(&mut self, receipt: &Receipt, delivery: &'a Delivery) -> Row<'a> {
+    pub async fn row<'a>(&mut self, receipt: String, delivery: &'a Delivery) -> Row<'a> {
         let record = &delivery.record;
         let key = convert(&mut self.keys, record, ("key", KEY_HEADER), record.key.as_ref()).await;
         let part = ("value", VALUE_HEADER);
         let value = convert(&mut self.values, record, part, record.value.as_ref()).await;
         Row {
-            receipt: receipt.to_string(),
+            receipt,
             partition: record.partition.0,
             offset: record.offset.0,
             timestamp: record.timestamp.0,

@@ -103,12 +103,14 @@ async fn records_are_acknowledged_released_and_rejected_each_by_its_receipt() {
     assert_eq!(mixed["error_code"], 40_904);
     assert_eq!(mixed["failed"][1]["receipt"], first[1]["receipt"]);
     assert_eq!(worker.settle("release", &again).await, done);
-    assert_eq!(deliveries(&worker.fetch("max_records=9").await), [(1, 3)]);
+    let last_again = worker.fetch("max_records=9").await;
+    assert_eq!(deliveries(&last_again), [(1, 3)]);
 
     assert_eq!(worker.members().await, 1);
     served.http.end_consumers().await;
     assert_eq!(worker.members().await, 0);
     assert_eq!(worker.post("/queues/g/t/fetch", "").await.0, 503);
+    assert_eq!(worker.settle("acknowledge", &last_again).await, done);
     served.stop().await;
 }
 
@@ -209,6 +211,28 @@ async fn bad_requests_to_a_queue_get_a_sentence() {
     }
     let page = Worker(&served, "Origin: https://other.example.org\r\n".to_owned());
     assert_eq!(page.post("/queues/g/t/fetch", "").await.0, 403);
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn garbled_foreign_and_repeated_receipts_fail_by_themselves_and_change_nothing() {
+    let served = Served::start_with(SMALL).await;
+    let worker = Worker(&served, JSON.to_owned());
+    worker.with_queue(&jobs(1), &[]).await;
+    assert_eq!(served.ask("POST /api/v1/topics", Some(json!({"name": "u"}))).await.0, 201);
+    let receipt = worker.fetch("").await[0]["receipt"].as_str().unwrap().to_owned();
+    let body = json!({"receipts": [&receipt]}).to_string();
+    for (queue, says) in
+        [("h/t", "not locked in this group"), ("g/u", "another topic"), ("g/none", "another topic")]
+    {
+        let (status, response) = worker.post(&format!("/queues/{queue}/reject"), &body).await;
+        assert_eq!(status, 409, "{queue}: {response}");
+        assert!(response["message"].as_str().unwrap().contains(says), "{queue}: {response}");
+    }
+    let body = json!({"receipts": [receipt.replace(".0.0.", ".0.1."), &receipt, &receipt]});
+    let (_, mixed) = worker.post("/queues/g/t/acknowledge", &body.to_string()).await;
+    let codes = [0, 1].map(|index| mixed["failed"][index]["error_code"].as_i64());
+    assert_eq!((&mixed["succeeded"], codes), (&json!(1), [Some(422), Some(40_904)]), "{mixed}");
     served.stop().await;
 }
 

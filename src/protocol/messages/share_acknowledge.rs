@@ -20,6 +20,10 @@ message! {
         /// Ottla's: true if the released records have reached no worker, so that their acquisition does not
         /// count as a delivery.
         is_undelivered: bool [0.., tag 10_000];
+        /// Ottla's: the lease under which the records are locked, if any.
+        lease: Uuid [0.., tag 10_001];
+        /// Ottla's: true if a worker has the receipts of all records that remain under `lease`.
+        is_handed_out: bool [0.., tag 10_002];
     }
 
     /// One topic's acknowledgements.

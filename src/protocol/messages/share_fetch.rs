@@ -30,6 +30,9 @@ message! {
         topics: Vec<ShareFetchTopic> [0..];
         /// The partitions to remove from the session.
         forgotten_topics_data: Vec<ShareForgottenTopic> [0..];
+        /// Ottla's: a random secret, under which the records are locked. They then outlast the session. With
+        /// `max_records` 0, the fetch waits until `has_more`.
+        lease: Uuid [0.., tag 10_000];
     }
 
     /// One topic to read.
@@ -60,6 +63,8 @@ message! {
         responses: Vec<ShareFetchTopicResponse> [0..];
         /// The addresses of the leaders in `current_leader`.
         node_endpoints: Vec<ShareNodeEndpoint> [0..];
+        /// Ottla's, for a request with a lease: true if another fetch would find records now.
+        has_more: bool [0.., tag 10_000];
     }
 
     /// One topic's records.

@@ -17,6 +17,9 @@ message! {
         member_epoch: i32 [0..];
         rack_id: Option<Str> [0..];
         subscribed_topic_names: Option<Vec<Str>> [0..];
+        /// Ottla's: true for a member that fetches only when its clients do. It gets all partitions, and the
+        /// other members share them as if it were not there.
+        is_gateway: bool [0.., tag 10_000];
     }
 
     /// The member's epoch and, if changed, its assignment.

@@ -11,6 +11,7 @@
 //! - [`verify_mirror`]: compares a mirrored partition with its source, on its leader
 //! - [`describe_share_partitions`]: what a share group has in flight
 //! - [`describe_sleepers`]: its records that wait for a time; [`alter_sleepers`]: wakes or cancels them
+//! - [`acknowledge_receipts`]: acknowledges leased records, without a share session
 //! - [`remote_log_metadata`]: a leader reads and changes the list of its partition's objects
 //! - [`describe_remote_logs`]: what of a log lies in remote storage; [`verify_remote_log`]: checks one object there
 //! - [`confirm_leadership`]: a broker asks another which partitions it still leads
@@ -18,6 +19,7 @@
 //! - [`fingerprint`]: no API, but a field that followers add to Fetch; [`removed_tombstones`]: one in its response;
 //!   [`compaction_basis`]: one in both; [`offset_lookups`]: those in ListOffsets
 
+pub mod acknowledge_receipts;
 pub mod alter_mirrors;
 pub mod alter_schemas;
 pub mod alter_sleepers;

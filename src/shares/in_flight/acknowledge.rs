@@ -227,7 +227,7 @@ impl ShareWindow {
         records.unsigned_abs()
     }
 
-    fn locks(&self) -> impl Iterator<Item = (Range<Offset>, &str, Monotonic)> {
+    pub(super) fn locks(&self) -> impl Iterator<Item = (Range<Offset>, &str, Monotonic)> {
         self.runs.iter().filter_map(|(first, run)| match &run.state {
             State::Acquired { member, expires_at } => {
                 Some((*first..run.end, &**member, *expires_at))

@@ -1,6 +1,7 @@
 //! What a share partition holds, for metrics and tools.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::queue::ShareQueue;
@@ -122,6 +123,29 @@ impl ShareQueue {
         let mut holders: Vec<Holder> = holders.into_values().collect();
         holders.sort_by_key(|holder| holder.first_offset);
         holders
+    }
+
+    /// The member that holds a record.
+    pub fn holder_at(&self, offset: Offset) -> Option<&Arc<str>> {
+        if let Some(loose) = self.sleepers.loose.get(&offset) {
+            let Phase::Acquired { member, .. } = &loose.phase else { return None };
+            return Some(member);
+        }
+        let (_, run) = self.window.runs_in(offset..Offset(offset.0.checked_add(1)?)).next()?;
+        let State::Acquired { member, .. } = &run.state else { return None };
+        Some(member)
+    }
+
+    /// The records that a member holds, in the order of their offsets.
+    pub fn held_by(&self, member: &str) -> Vec<Range<Offset>> {
+        let of_sleepers = self.sleepers.locks();
+        let of_sleepers =
+            of_sleepers.map(|(it, holder, _)| (it.offset..it.offset.plus(1), &**holder));
+        let all =
+            self.window.locks().map(|(offsets, holder, _)| (offsets, holder)).chain(of_sleepers);
+        let mut held: Vec<_> = all.filter(|it| it.1 == member).map(|it| it.0).collect();
+        held.sort_by_key(|offsets| offsets.start);
+        held
     }
 
     /// The time when the last lock expires by which `member` holds a key.

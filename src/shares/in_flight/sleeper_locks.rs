@@ -86,18 +86,27 @@ impl Sleepers {
             _ if !is_still_held => return false,
             Reading::Found => self.totals.acquired += 1,
             Reading::Gone => self.lose(acquired.offset, now),
-            // It sleeps a little, so that the others go on.
-            Reading::Unreadable => {
-                let until = TimestampMs(now.0 + UNREADABLE_PAUSE_MS);
-                self.last_pause_end = self.last_pause_end.max(Some(until));
-                self.change(acquired.offset, |sleeper, phase| match sleeper.has_time() {
-                    true => (sleeper.due, *phase) = (until, Phase::Asleep),
-                    false => *phase = Phase::Paused { until },
-                });
-            }
+            Reading::Unreadable => self.pause(acquired.offset, now),
             Reading::Left => self.change(acquired.offset, |_, phase| *phase = Phase::Awake),
         }
         reading == Reading::Found
+    }
+
+    /// Takes all that could be delivered now and lie before `end` for unreadable.
+    pub fn pause_before(&mut self, end: Offset, now: TimestampMs) {
+        for offset in Vec::from_iter(self.order.ready.range(..end).copied()) {
+            self.pause(offset, now);
+        }
+    }
+
+    /// Lets a record sleep a little, so that the others go on.
+    fn pause(&mut self, offset: Offset, now: TimestampMs) {
+        let until = TimestampMs(now.0 + UNREADABLE_PAUSE_MS);
+        self.last_pause_end = self.last_pause_end.max(Some(until));
+        self.change(offset, |sleeper, phase| match sleeper.has_time() {
+            true => (sleeper.due, *phase) = (until, Phase::Asleep),
+            false => *phase = Phase::Paused { until },
+        });
     }
 
     /// Keeps a clock that has gone back from lengthening a pause: no operator can see or wake a paused record.

@@ -73,7 +73,7 @@ func (c *cluster) answer() string {
 	return c.answers.Text()
 }
 
-// Gives the node's process id. Fails if any node has ended by itself.
+// Gives the node's process id, or for "url" that of its HTTP listener. Fails if any node has ended by itself.
 func (c *cluster) ask(command string, id int32) string {
 	c.asking.Lock()
 	defer c.asking.Unlock()

@@ -3,6 +3,7 @@
 //	modes    its share consumer in each mode, against the brokers in BOOTSTRAP (modes.go; later.go has delays, back-off and key order)
 //	drill    workers and brokers die while records pass (drill.go); ledger.go judges what the workers tell
 //	worker   one of the drill's workers (worker.go)
+//	http     workers over HTTP behind HAProxy (balanced.go, balancer.go); jobs.go judges what they get
 //	bench    records a second, on Ottla and on Kafka (bench.go)
 //	delays   what sleepers cost (delays.go), how late they come (lateness.go), and the speed with an order of keys (keys.go)
 //
@@ -23,9 +24,9 @@ const patience = 90 * time.Second
 var background = context.Background()
 
 func main() {
-	commands := map[string]func([]string){"modes": modes, "drill": drill, "worker": worker, "bench": bench, "delays": delays}
+	commands := map[string]func([]string){"modes": modes, "drill": drill, "worker": worker, "bench": bench, "delays": delays, "http": balanced}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fail("say modes, drill, bench or delays")
+		fail("say modes, drill, http, bench or delays")
 	}
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)

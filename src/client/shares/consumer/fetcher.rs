@@ -28,14 +28,14 @@ use ottla_types::{
 };
 
 /// A job is late if it takes this much longer than it was to wait.
-const PATIENCE: Duration = Duration::from_secs(1);
+pub(super) const PATIENCE: Duration = Duration::from_secs(1);
 /// The wait of a fetch while other leaders wait for their turn.
 const SHORT_WAIT: Duration = Duration::from_millis(100);
 /// The shortest time for a round that finds nothing.
 const MIN_ROUND: Duration = Duration::from_millis(10);
 
 /// The assigned partitions of one leader.
-type Led = BTreeMap<TopicIdPartition, TopicPartition>;
+pub(super) type Led = BTreeMap<TopicIdPartition, TopicPartition>;
 
 /// Acquired records that were not returned yet.
 #[derive(Debug)]
@@ -253,17 +253,8 @@ impl ShareFetcher {
 
     /// Sorts the assigned partitions by their leaders, and notes if one is not known.
     fn by_leader(&mut self) -> BTreeMap<NodeId, Led> {
-        let metadata = self.member.cluster.metadata();
-        let mut by_leader: BTreeMap<NodeId, Led> = BTreeMap::new();
-        let assignment = self.member.standing.borrow().assignment.clone();
-        for id in assignment {
-            match locate(&metadata, &self.member.options.topics, id) {
-                Some((partition, Some(leader))) => {
-                    by_leader.entry(leader).or_default().insert(id, partition);
-                }
-                _ => self.wants_metadata = true,
-            }
-        }
+        let (by_leader, is_complete) = by_leader(&self.member);
+        self.wants_metadata |= !is_complete;
         by_leader
     }
 
@@ -386,6 +377,22 @@ impl ShareFetcher {
     }
 }
 
+/// Sorts the assigned partitions by their leaders. False if one of those is not known.
+pub(super) fn by_leader(member: &Membership) -> (BTreeMap<NodeId, Led>, bool) {
+    let metadata = member.cluster.metadata();
+    let (mut by_leader, mut is_complete) = (BTreeMap::<NodeId, Led>::new(), true);
+    let assignment = member.standing.borrow().assignment.clone();
+    for id in assignment {
+        match locate(&metadata, &member.options.topics, id) {
+            Some((partition, Some(leader))) => {
+                by_leader.entry(leader).or_default().insert(id, partition);
+            }
+            _ => is_complete = false,
+        }
+    }
+    (by_leader, is_complete)
+}
+
 /// Finds a partition's name and its leader.
 pub(super) fn locate(
     metadata: &Metadata,
@@ -404,35 +411,44 @@ fn report(
     target: &Target,
     response: ShareFetchResponse,
 ) -> Report {
-    let options = &member.options.consumer;
     let duration = leaders.lock().note_lock_duration(response.acquisition_lock_timeout_ms);
     let now = member.cluster.clock().monotonic();
-    let (locked_until, stale_at) = (now.plus(duration), now.plus(duration / 4));
+    let failures = failures_in(&response).collect();
+    let arrivals = acquired_in(response, member).into_iter().map(|(id, records)| Arrival {
+        records,
+        origin: Origin { leader: target.leader, id },
+        session: Arc::clone(&target.session),
+        locked_until: now.plus(duration),
+        stale_at: now.plus(duration / 4),
+    });
+    Report { arrivals: arrivals.collect(), failures }
+}
+
+pub(super) fn failures_in(response: &ShareFetchResponse) -> impl Iterator<Item = ClientFailure> {
+    let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+    partitions
+        .filter_map(|it| ClientFailure::check(it.error_code, it.error_message.as_deref()).err())
+}
+
+pub(super) fn acquired_in(
+    response: ShareFetchResponse,
+    member: &Membership,
+) -> Vec<(TopicIdPartition, Acquired)> {
+    let (metadata, options) = (member.cluster.metadata(), &member.options.consumer);
     // All records are slices of one frame, and keep all of it in memory.
     let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
     let size_bytes = partitions.filter_map(|it| it.records.as_ref()).map(|it| it.held.len()).sum();
     let charge = Arc::new(options.memory.as_ref().map(|it| it.fetched.charge(size_bytes)));
-    let mut report = Report::default();
+    let mut all = Vec::new();
     for topic in response.responses {
-        for data in topic.partitions {
+        for data in topic.partitions.into_iter().filter(|it| !it.acquired_records.is_empty()) {
             let partition = PartitionId(data.partition_index);
             let id = TopicIdPartition { topic_id: TopicId(topic.topic_id), partition };
-            let Some(name) = target.led.get(&id) else { continue };
-            if let Err(failure) =
-                ClientFailure::check(data.error_code, data.error_message.as_deref())
-            {
-                report.failures.push(failure);
-            } else if !data.acquired_records.is_empty() {
-                let records = guarded(data.records.unwrap_or_default().held, Arc::clone(&charge));
-                report.arrivals.push(Arrival {
-                    records: Acquired::new(name.clone(), records, data.acquired_records, options),
-                    origin: Origin { leader: target.leader, id },
-                    session: Arc::clone(&target.session),
-                    locked_until,
-                    stale_at,
-                });
-            }
+            // Its topic was deleted meanwhile.
+            let Some((name, _)) = locate(&metadata, &member.options.topics, id) else { continue };
+            let records = guarded(data.records.unwrap_or_default().held, Arc::clone(&charge));
+            all.push((id, Acquired::new(name, records, data.acquired_records, options)));
         }
     }
-    report
+    all
 }

@@ -108,7 +108,7 @@ async fn send(
         .any(|part| part.acknowledgements.values().any(|it| *it == Acknowledgement::Renew));
     let batches: Batches =
         parts.iter().map(|part| (part.origin.id, held::batches(&part.acknowledgements))).collect();
-    let flags = AcknowledgeFlags { is_renew_ack, is_undelivered };
+    let flags = AcknowledgeFlags { is_renew_ack, is_undelivered, ..AcknowledgeFlags::default() };
     session.ok_or_else(session::over)?.acknowledge(batches, flags)?.await
 }
 

@@ -13,7 +13,8 @@ use crate::shares::consumer::settings::ShareOptions;
 use ottla_protocol::messages::share_group_heartbeat::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, ShareHeartbeatAssignment,
 };
-use ottla_types::{ErrorCode, PartitionId, TopicId, TopicIdPartition, watch};
+use ottla_types::ids::uuid_to_base64;
+use ottla_types::{ErrorCode, PartitionId, Random, TopicId, TopicIdPartition, watch};
 
 const JOIN_EPOCH: i32 = 0;
 const LEAVE_EPOCH: i32 = -1;
@@ -38,14 +39,41 @@ pub(super) struct Membership {
     pub(super) cluster: Arc<Cluster>,
     pub(super) options: ShareOptions,
     pub(super) member_id: String,
+    is_gateway: bool,
     pub(super) standing: watch::Sender<Standing>,
     coordinator: Mutex<Option<Coordinator>>,
 }
 
 impl Membership {
-    pub(super) fn new(cluster: Arc<Cluster>, options: ShareOptions, member_id: String) -> Self {
-        let standing = watch::Sender::new(Standing::default());
-        Self { cluster, options, member_id, standing, coordinator: Mutex::default() }
+    pub(super) fn new(
+        cluster: Arc<Cluster>,
+        options: ShareOptions,
+        random: &dyn Random,
+        is_gateway: bool,
+    ) -> Self {
+        let (member_id, standing) =
+            (uuid_to_base64(random.uuid()), watch::Sender::new(Standing::default()));
+        Self { cluster, options, member_id, is_gateway, standing, coordinator: Mutex::default() }
+    }
+
+    /// Waits until the coordinator has taken it into the group.
+    pub(super) async fn joined(&self) -> Result<(), ClientFailure> {
+        let after = self.cluster.options().api_timeout;
+        let mut standing = self.standing.subscribe();
+        let answered = async {
+            let _ = standing.wait_for(|it| it.has_joined || it.end.is_some()).await;
+        };
+        if tokio::time::timeout(after, answered).await.is_err() {
+            let what = format!("the coordinator of share group '{}'", self.options.group_id);
+            let reason = self.standing.borrow().trouble.as_ref().map(ToString::to_string);
+            return Err(ClientFailure::TimedOut { what, after, reason });
+        }
+        self.check()
+    }
+
+    /// Fails once there are no more heartbeats.
+    pub(super) fn check(&self) -> Result<(), ClientFailure> {
+        self.standing.borrow().end.clone().map_or(Ok(()), Err)
     }
 
     /// Sends heartbeats until one is refused for good.
@@ -108,6 +136,10 @@ impl Membership {
             });
             standing.assignment = partitions.collect();
         });
+        self.has_partitions()
+    }
+
+    pub(super) fn has_partitions(&self) -> bool {
         !self.standing.borrow().assignment.is_empty()
     }
 
@@ -140,6 +172,7 @@ impl Membership {
             member_epoch: epoch,
             rack_id: (!consumer.rack.is_empty()).then(|| consumer.rack.as_str().into()),
             subscribed_topic_names: (epoch != LEAVE_EPOCH).then_some(topics),
+            is_gateway: self.is_gateway,
         };
         let response = connection.call(&request).await?;
         ClientFailure::check(response.error_code, response.error_message.as_deref())?;

@@ -6,9 +6,11 @@
 //! - `fetcher`: acquires records from all leaders; `acquired`: picks them from a response
 //! - `session`: the requests to one leader; `leaders`: all sessions, and commits
 //! - `held`: the records that may be acknowledged
+//! - [`gateway`]: another kind of member, which fetches for workers that acknowledge elsewhere
 
 mod acquired;
 mod fetcher;
+pub mod gateway;
 mod held;
 mod leaders;
 mod membership;
@@ -31,7 +33,6 @@ use held::{Acknowledgements, Locks};
 use leaders::Leaders;
 pub use leaders::Outcomes;
 use membership::Membership;
-use ottla_types::ids::uuid_to_base64;
 use ottla_types::{Monotonic, Offset, Random, TopicPartition};
 use session::AcknowledgeFlags;
 pub use settings::{AcquireMode, ShareOptions};
@@ -52,7 +53,7 @@ pub struct ShareConsumer {
 impl ShareConsumer {
     /// Begins to join the group.
     pub fn start(cluster: Arc<Cluster>, options: ShareOptions, random: &dyn Random) -> Self {
-        let member = Arc::new(Membership::new(cluster, options, uuid_to_base64(random.uuid())));
+        let member = Arc::new(Membership::new(cluster, options, random, false));
         let mut heartbeats = JoinSet::new();
         heartbeats.spawn(Arc::clone(&member).run());
         let leaders = Arc::default();
@@ -69,6 +70,10 @@ impl ShareConsumer {
         let (metadata, topics) = (self.member.cluster.metadata(), &self.member.options.topics);
         let ids = self.member.standing.borrow().assignment.clone();
         ids.into_iter().filter_map(|id| Some(fetcher::locate(&metadata, topics, id)?.0)).collect()
+    }
+
+    pub fn has_partitions(&self) -> bool {
+        self.member.has_partitions()
     }
 
     /// The time for which a record is its own. None before the first fetch.
@@ -91,17 +96,7 @@ impl ShareConsumer {
 
     /// Waits until the coordinator has taken it into the group.
     pub async fn joined(&self) -> Result<(), ClientFailure> {
-        let after = self.member.cluster.options().api_timeout;
-        let mut standing = self.member.standing.subscribe();
-        let answered = async {
-            let _ = standing.wait_for(|it| it.has_joined || it.end.is_some()).await;
-        };
-        if tokio::time::timeout(after, answered).await.is_err() {
-            let what = format!("the coordinator of share group '{}'", self.member.options.group_id);
-            let reason = self.trouble().map(|failure| failure.to_string());
-            return Err(ClientFailure::TimedOut { what, after, reason });
-        }
-        self.check_membership()
+        self.member.joined().await
     }
 
     /// Returns up to `max_records` records as soon as there are any, or none after `wait`. A broker
@@ -116,7 +111,7 @@ impl ShareConsumer {
         let Ok(mut fetcher) = turn else { return Ok(Vec::new()) };
         let mut is_first = true;
         loop {
-            self.check_membership()?;
+            self.member.check()?;
             if max_records == 0 {
                 return Ok(Vec::new());
             }
@@ -243,10 +238,6 @@ impl ShareConsumer {
         deliveries
     }
 
-    fn check_membership(&self) -> Result<(), ClientFailure> {
-        self.member.standing.borrow().end.clone().map_or(Ok(()), Err)
-    }
-
     fn now(&self) -> Monotonic {
         self.member.cluster.clock().monotonic()
     }
@@ -268,7 +259,7 @@ fn release_arrivals(fetcher: &mut ShareFetcher, is_chosen: impl Fn(&Arrival) -> 
 fn send_unsent(arrival: &mut Arrival) {
     let batches = arrival.records.take_unsent();
     if !batches.is_empty() {
-        let flags = AcknowledgeFlags { is_renew_ack: false, is_undelivered: true };
+        let flags = AcknowledgeFlags { is_undelivered: true, ..AcknowledgeFlags::default() };
         drop(arrival.session.acknowledge([(arrival.origin.id, batches)].into(), flags));
     }
 }

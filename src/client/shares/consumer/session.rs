@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use uuid::Uuid;
 
 use crate::error::ClientFailure;
 use ottla_net::client::Connection;
@@ -36,6 +37,9 @@ pub(super) struct AcknowledgeFlags {
     pub(super) is_renew_ack: bool,
     /// Kafka and Ottla 0.3.0 skip it, and count a delivery.
     pub(super) is_undelivered: bool,
+    /// Zero for the member's own records.
+    pub(super) lease: Uuid,
+    pub(super) is_handed_out: bool,
 }
 
 #[derive(Debug)]
@@ -135,7 +139,7 @@ impl Session {
     pub(super) fn acknowledge(
         self: &Arc<Self>,
         batches: Batches,
-        AcknowledgeFlags { is_renew_ack, is_undelivered }: AcknowledgeFlags,
+        AcknowledgeFlags { is_renew_ack, is_undelivered, lease, is_handed_out }: AcknowledgeFlags,
     ) -> Result<
         impl Future<Output = Result<ShareAcknowledgeResponse, ClientFailure>> + Send + use<>,
         ClientFailure,
@@ -150,6 +154,8 @@ impl Session {
         let request = ShareAcknowledgeRequest {
             is_renew_ack,
             is_undelivered,
+            lease,
+            is_handed_out,
             ..self.request(link.epoch, batches)
         };
         let response = link.connection.send(&request)?;
@@ -208,9 +214,8 @@ impl Session {
             group_id: Some(self.group_id.clone()),
             member_id: Some(self.member_id.clone()),
             share_session_epoch: epoch,
-            is_renew_ack: false,
-            is_undelivered: false,
             topics: topics.into_iter().map(topic).collect(),
+            ..Default::default()
         }
     }
 }

@@ -71,7 +71,9 @@ fn beat(
     if metadata != before.metadata {
         edit.record(ShareRecord::Member(id.clone(), Some(metadata.to_stored())));
     }
-    target::review(&mut edit, metadata.topics != before.metadata.topics);
+    let resubscribed = metadata.topics != before.metadata.topics
+        || metadata.is_gateway != before.metadata.is_gateway;
+    target::review(&mut edit, resubscribed);
     jobs::begin_if_due(&mut edit);
     let wait = target::update(&mut edit);
     let member = reconcile(&mut edit, &id);
@@ -153,6 +155,7 @@ fn updated(before: &Metadata, request: &GroupRequest<ShareGroupHeartbeatRequest>
         client_id: Arc::clone(&client.id),
         client_host: Arc::clone(&client.host),
         topics: topics.unwrap_or_else(|| Arc::clone(&before.topics)),
+        is_gateway: body.is_gateway,
     }
 }
 

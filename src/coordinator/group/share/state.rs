@@ -28,6 +28,8 @@ pub(super) struct Metadata {
     pub client_host: Arc<str>,
     /// The topics that it subscribes to.
     pub topics: Arc<BTreeSet<Arc<str>>>,
+    /// True for a node that serves workers over HTTP. It may fetch nothing for long, so it owns no partition.
+    pub is_gateway: bool,
 }
 
 impl Metadata {
@@ -41,6 +43,7 @@ impl Metadata {
             client_id: Arc::from(value.client_id.as_str()),
             client_host: Arc::from(value.client_host.as_str()),
             topics: Self::topic_names(&value.subscribed_topic_names),
+            is_gateway: value.is_gateway,
         }
     }
 
@@ -50,6 +53,7 @@ impl Metadata {
             client_id: Str::from(&*self.client_id),
             client_host: Str::from(&*self.client_host),
             subscribed_topic_names: self.topics.iter().map(|name| Str::from(&**name)).collect(),
+            is_gateway: self.is_gateway,
         }
     }
 }

@@ -103,16 +103,26 @@ pub(super) fn update(edit: &mut Edit<'_>) -> Option<Duration> {
 }
 
 fn assign(edit: &mut Edit<'_>) {
-    let subscribers: Vec<Subscriber> = (edit.group.members.iter())
-        .map(|(id, member)| Subscriber {
+    let subscribers = |are_gateways: bool| -> Vec<Subscriber> {
+        let members = edit.group.members.iter();
+        let members = members.filter(|(_, member)| member.metadata.is_gateway == are_gateways);
+        let subscribers = members.map(|(id, member)| Subscriber {
             id: id.clone(),
             rack: member.metadata.rack_id.clone(),
             topics: topic_ids(member, edit.image),
             before: member.target.clone().unwrap_or_default(),
-        })
-        .collect();
-    let targets = assignor::assign(&subscribers, &assignable(edit));
-    for (Subscriber { id, .. }, target) in subscribers.into_iter().zip(targets) {
+        });
+        subscribers.collect()
+    };
+    let (consumers, gateways) = (subscribers(false), subscribers(true));
+    let assignable = assignable(edit);
+    let mut targets = assignor::assign(&consumers, &assignable);
+    targets.extend(
+        gateways.iter().map(|gateway| {
+            assignable.filter(|topic, _| gateway.topics.binary_search(&topic).is_ok())
+        }),
+    );
+    for (Subscriber { id, .. }, target) in consumers.into_iter().chain(gateways).zip(targets) {
         let known = edit.group.members.get(&id).and_then(|member| member.target.as_deref());
         if known != Some(&target) {
             let topic_partitions = target.to_stored();

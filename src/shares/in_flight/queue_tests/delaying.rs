@@ -233,6 +233,17 @@ fn sleeper_that_cannot_be_read_is_tried_again_later_and_lets_others_pass() {
 }
 
 #[test]
+fn sleepers_in_a_store_that_is_away_pause_together() {
+    let mut world = World::with(RULES, &[delayed(1), delayed(1), delayed(1)]);
+    world.wait(1);
+    let now = world.now;
+    world.change(|queue| queue.sleepers.pause_before(Offset(2), now.wall));
+    assert_eq!(world.fetch("a"), [2]);
+    world.wait(UNREADABLE_PAUSE_MS);
+    assert_eq!(world.fetch_counted("a", 9), [(0, 1), (1, 1)]);
+}
+
+#[test]
 fn sleeper_that_crashes_every_worker_dies_alone() {
     let mut world = World::with(RULES, &[delayed(1); 64]);
     world.wait(1);

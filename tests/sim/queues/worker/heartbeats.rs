@@ -78,6 +78,7 @@ impl<'a> Heartbeats<'a> {
             member_epoch: self.epoch,
             rack_id: None,
             subscribed_topic_names: Some(vec![TOPIC.into()]),
+            is_gateway: false,
         };
         let response = self.client.ask(self.coordinator.as_ref()?, &request).await.ok()?;
         if response.error_code == 0 {

@@ -80,8 +80,8 @@ pub fn acknowledge(member: &Member<'_>, epoch: i32, request: &Request) -> ShareA
         member_id: Some(member.id.as_str().into()),
         share_session_epoch: epoch,
         is_renew_ack: request.acknowledgements.values().any(|it| *it == Verdict::Renew),
-        is_undelivered: false,
         topics: topic.into_iter().collect(),
+        ..Default::default()
     }
 }
 

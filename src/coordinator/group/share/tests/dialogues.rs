@@ -43,6 +43,19 @@ fn members_that_join_together_are_assigned_together_and_orphans_at_once() {
     assert_eq!(world.says(beat("b", 6)), "8 5000 t:1");
 }
 
+#[test]
+fn gateway_gets_all_partitions_and_takes_none_from_consumers() {
+    let mut world = with_one_member();
+    let gateway = |request| ShareGroupHeartbeatRequest { is_gateway: true, ..request };
+    world.bench.pass(SECOND);
+    assert_eq!(world.says(gateway(join("http", &["t"]))), "4 5000 t:0,1");
+    assert_eq!(world.says(beat("a", 3)), "4 5000");
+    world.fail_over();
+    assert_eq!(world.says(join("b", &["t"])), "5 5000 t:1");
+    assert_eq!(world.says(beat("a", 4)), "5 5000 t:0");
+    assert_eq!(world.says(gateway(beat("http", 4))), "5 5000");
+}
+
 /// The epochs are those that Kafka's own tests expect.
 #[test]
 fn topics_that_come_grow_and_go_raise_the_epoch_as_in_kafka() {
