@@ -100,3 +100,48 @@ fn dead_letters_are_listed_edited_and_sent_back_once() {
         ],
     );
 }
+
+#[test]
+fn record_that_came_compressed_or_has_several_letters_is_sent_back_once() {
+    let cluster = Cluster::start(1, "");
+    cluster.create_topic("jobs", 1, 1, &[]);
+    cluster.create_topic("dlq.jobs", 1, 1, &[("errors.deadletterqueue.group.enable", "true")]);
+    let mut client = cluster.client();
+    client.set("compression.type", "gzip").set("message.max.bytes", "5000000");
+    let producer: BaseProducer = client.create().unwrap();
+    for value in ["tea".to_owned(), "some words, ".repeat(130_000)] {
+        producer.send(BaseRecord::to("jobs").key("k").payload(&value)).unwrap();
+    }
+    producer.flush(Duration::from_secs(30)).unwrap();
+    let configure =
+        "configs --alter --group g --add-config errors.deadletterqueue.topic.name=dlq.jobs";
+    check(&cluster, &[(configure, 0, "")]);
+    let reject_anew = |count, letters| {
+        let reset = "share-groups --reset-offsets --group g --topic jobs --to-earliest --execute";
+        check(&cluster, &[(reset, 0, "")]);
+        reject(&cluster, count, letters)
+    };
+    reject_anew(2, 2);
+    reject_anew(2, 4);
+    check(
+        &cluster,
+        &[
+            ("dlq redrive --group g --all", 2, "Would send back 2 letters, and skip 2."),
+            ("dlq redrive --group g --all --execute", 2, "another dead letter of the same record"),
+            ("get-offsets --topic jobs", 0, "jobs:0:4\n"),
+            ("dlq list --group g", 0, "No dead letters"),
+        ],
+    );
+    reject_anew(1, 5);
+    check(
+        &cluster,
+        &[
+            ("dlq redrive --group g --all --execute", 2, "Sent back 0 letters, and skipped 1."),
+            (
+                "dlq redrive --group g --all --include-redriven --execute",
+                2,
+                "Sent back 2 letters, and skipped 3.",
+            ),
+        ],
+    );
+}

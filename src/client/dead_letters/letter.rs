@@ -154,6 +154,10 @@ pub enum Obstacle {
     TooOften(u32),
     #[error("it was redriven before")]
     Redriven,
+    #[error(
+        "another dead letter of the same record was redriven, so this one counts as redriven too"
+    )]
+    Duplicate,
     /// By its source, or for a doubt about its original.
     #[error("{0}")]
     Refused(String),

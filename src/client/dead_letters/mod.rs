@@ -5,8 +5,9 @@
 //! - [`scan`]: goes through the letters of a topic that a selection names
 //! - [`redrive`]: sends them back at a limited rate
 //! - `sources`: the partitions that letters came from, and the originals there
-//! - `ledger`: remembers which letters were sent back
+//! - `ledger`: remembers which letters were sent back; `duplicates`: finds those of the same record
 
+mod duplicates;
 mod ledger;
 pub mod letter;
 pub mod redrive;

@@ -3,13 +3,15 @@
 //! It works in rounds: letters are sent, and those that their source has acknowledged are then noted in
 //! the ledger. So no letter is lost. If the process dies, the letters of one round may be sent twice.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use crate::cluster::Cluster;
+use crate::dead_letters::duplicates::Fingerprint;
 use crate::dead_letters::ledger::Ledger;
 use crate::dead_letters::letter::{Content, Edit, Letter, LetterId, Obstacle};
 use crate::dead_letters::scan::{Extent, Scan};
@@ -18,8 +20,9 @@ use crate::error::ClientFailure;
 use crate::options::{Acks, ProducerOptions};
 use crate::producer::{Delivery, Producer, ProducerRecord};
 use ottla_protocol::ApiKey;
+use ottla_record::Compression;
 use ottla_security::acl::Operation;
-use ottla_types::{Monotonic, RateLimiter, TopicPartition};
+use ottla_types::{ErrorCode, Monotonic, RateLimiter, TopicPartition};
 
 /// The letters per second, unless the user says otherwise.
 pub const DEFAULT_RATE: NonZeroU32 = NonZeroU32::new(100).unwrap();
@@ -31,6 +34,9 @@ const ROUND_LETTERS: usize = 2_000;
 const ROUND_BYTES: usize = 1 << 20;
 /// The largest record. Its topic has taken it before, so this client does not refuse it.
 const MAX_RECORD_BYTES: usize = 128 << 20;
+/// A record that is too large for its topic may have come compressed. These are tried in turn: every client
+/// reads the first, and the second packs best.
+const CODECS: [Compression; 2] = [Compression::Gzip, Compression::Zstd];
 /// Timers are coarse, so a sender may catch up on this much time.
 const SLACK: Duration = Duration::from_millis(20);
 
@@ -76,8 +82,18 @@ impl Redrive {
         writing: &ProducerOptions,
         watcher: &mut dyn Watcher,
     ) -> Result<Progress, ClientFailure> {
-        let sender = Sender::new(scan, writing);
-        let mut run = Run { redrive: self, scan, watcher, sender, progress: Progress::default() };
+        scan.is_redriving = true;
+        let mut run = Run {
+            redrive: self,
+            sender: Sender::new(&scan.cluster, writing.clone()),
+            scan,
+            writing,
+            watcher,
+            round: Round::default(),
+            pace: Pace::default(),
+            can_note: false,
+            progress: Progress::default(),
+        };
         let ended = run.send_all().await;
         // Also after a failure: what has arrived must not be sent again.
         let finished = run.finish_round().await;
@@ -96,8 +112,13 @@ impl Redrive {
 struct Run<'a> {
     redrive: &'a Redrive,
     scan: &'a mut Scan,
+    writing: &'a ProducerOptions,
     watcher: &'a mut dyn Watcher,
     sender: Sender,
+    round: Round,
+    pace: Pace,
+    /// True once the ledger has taken a record. No letter is sent before.
+    can_note: bool,
     progress: Progress,
 }
 
@@ -109,14 +130,29 @@ impl Run<'_> {
                 // In steps, so that the round is noted and the watcher can stop it.
                 tokio::time::sleep(throttle_time.min(ROUND_TIME)).await;
             } else if let Some(letter) = self.scan.step().await? {
-                match self.outgoing(&letter).await? {
-                    Ok((source, content)) => self.send(letter.id, source, content).await?,
-                    Err(obstacle) => self.skip(letter.id, &obstacle),
-                }
+                self.take(&letter).await?;
             }
-            if self.sender.round.is_over(self.now()) {
+            if self.round.is_over(self.now()) {
                 self.finish_round().await?;
             }
+        }
+        Ok(())
+    }
+
+    async fn take(&mut self, letter: &Letter) -> Result<(), ClientFailure> {
+        let (id, record) = (letter.id, self.scan.fingerprint(letter).await?);
+        if record.is_some() && self.round.letters.iter().any(|it| it.record == record) {
+            // The other one may be refused.
+            self.finish_round().await?;
+        }
+        if record.is_some_and(|record| self.scan.sent.has(record)) {
+            self.round.duplicates.extend(self.redrive.executes.then_some(id));
+            self.skip(id, &Obstacle::Duplicate);
+            return Ok(());
+        }
+        match self.outgoing(letter).await? {
+            Ok((source, content)) => self.send(Outgoing { id, record, source, content }).await?,
+            Err(obstacle) => self.skip(id, &obstacle),
         }
         Ok(())
     }
@@ -164,52 +200,70 @@ impl Run<'_> {
         Ok(content.map(|content| (origin.source.clone(), content)))
     }
 
-    async fn send(
-        &mut self,
-        id: LetterId,
-        source: TopicPartition,
-        content: Content,
-    ) -> Result<(), ClientFailure> {
-        self.watcher.sending(id, &source, &content);
+    async fn send(&mut self, letter: Outgoing) -> Result<(), ClientFailure> {
+        self.watcher.sending(letter.id, &letter.source, &letter.content);
         if !self.redrive.executes {
-            self.progress.sent += 1;
+            self.count(&letter);
             return Ok(());
         }
-        if !self.sender.can_note {
+        if !self.can_note {
             self.scan.ledger.create().await?;
             self.note(vec![Ledger::probe()]).await?;
-            self.sender.can_note = true;
+            self.can_note = true;
         }
         let now = self.now();
-        let wait = self.sender.pace.wait(now, self.redrive.rate);
+        let wait = self.pace.wait(now, self.redrive.rate);
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
         }
-        let token = self.sender.round.add(id, content.size_bytes(), now);
-        let Content { key, value, headers } = content;
-        // It gets the time of now: with its old one, retention might delete it before it is delivered.
-        let partition = Some(source.partition);
-        let record = ProducerRecord { partition, timestamp: None, key, value, headers, token };
-        self.sender.producer.send(&source.topic, record).await
+        self.sender.send(self.round.letters.len(), &letter).await?;
+        self.round.add(letter, now);
+        Ok(())
+    }
+
+    fn count(&mut self, letter: &Outgoing) {
+        self.progress.sent += 1;
+        letter.record.into_iter().for_each(|record| self.scan.sent.add(record));
     }
 
     /// Waits for the letters of this round, and notes those that have arrived.
     async fn finish_round(&mut self) -> Result<(), ClientFailure> {
-        let letters = std::mem::take(&mut self.sender.round).letters;
-        let (mut sent, mut lost) = (BTreeSet::new(), None);
-        for Delivery { tokens, outcome, .. } in self.sender.flush().await {
-            let ids = tokens.into_iter().filter_map(|it| letters.get(it as usize).copied());
+        let Round { letters, duplicates: mut sent, .. } = std::mem::take(&mut self.round);
+        let mut outcomes = self.sender.outcomes().await;
+        for compression in CODECS {
+            let is_too_large = |it: &Result<(), ClientFailure>| {
+                it.as_ref().is_err_and(|it| it.code() == Some(ErrorCode::MessageTooLarge))
+            };
+            if !outcomes.values().any(is_too_large) {
+                break;
+            }
+            let mut sender = Sender::new(
+                &self.scan.cluster,
+                ProducerOptions { compression, ..self.writing.clone() },
+            );
+            for (index, outcome) in outcomes.iter_mut().filter(|(_, it)| is_too_large(it)) {
+                *outcome = sender.send(*index, &letters[*index]).await.and(outcome.clone());
+            }
+            outcomes.extend(sender.outcomes().await);
+        }
+        let mut lost = None;
+        for (index, outcome) in outcomes {
+            let letter = &letters[index];
             match outcome {
-                Ok(_) => sent.extend(ids),
+                Ok(()) => {
+                    sent.insert(letter.id);
+                    self.count(letter);
+                }
                 // One letter that is never taken must not hold up those behind it.
                 Err(failure) if failure.code().is_some() && !failure.is_retriable() => {
-                    let obstacle = Obstacle::Refused(format!("its source refused it: {failure}"));
-                    ids.for_each(|id| self.skip(id, &obstacle));
+                    self.skip(
+                        letter.id,
+                        &Obstacle::Refused(format!("its source refused it: {failure}")),
+                    );
                 }
                 Err(failure) => lost = Some(failure),
             }
         }
-        self.progress.sent += sent.len() as u64;
         let notes = self.scan.ledger.notes(&sent).await?;
         self.note(notes).await?;
         lost.map_or(Ok(()), Err)
@@ -231,27 +285,40 @@ impl Run<'_> {
 struct Sender {
     producer: Producer,
     deliveries: Arc<Mutex<Vec<Delivery>>>,
-    round: Round,
-    pace: Pace,
-    /// True once the ledger has taken a record. No letter is sent before.
-    can_note: bool,
 }
 
 impl Sender {
-    fn new(scan: &Scan, writing: &ProducerOptions) -> Sender {
+    fn new(cluster: &Arc<Cluster>, writing: ProducerOptions) -> Sender {
         let options = ProducerOptions {
             // A letter that is noted is not offered again.
             acks: Acks::All,
             max_request_size_bytes: MAX_RECORD_BYTES,
             buffer_memory_bytes: MAX_RECORD_BYTES,
-            ..writing.clone()
+            ..writing
         };
         let deliveries: Arc<Mutex<Vec<Delivery>>> = Arc::default();
         let shared = Arc::clone(&deliveries);
         let sink = Box::new(move |delivery| shared.lock().push(delivery));
-        let producer = Producer::new(Arc::clone(&scan.cluster), options, sink);
-        let (round, pace) = (Round::default(), Pace::default());
-        Sender { producer, deliveries, round, pace, can_note: false }
+        Sender { producer: Producer::new(Arc::clone(cluster), options, sink), deliveries }
+    }
+
+    /// `index` is the letter's place in its round.
+    async fn send(&mut self, index: usize, letter: &Outgoing) -> Result<(), ClientFailure> {
+        let Content { key, value, headers } = letter.content.clone();
+        let (partition, token) = (Some(letter.source.partition), index as u64);
+        // It gets the time of now: with its old one, retention might delete it before it is delivered.
+        let record = ProducerRecord { partition, timestamp: None, key, value, headers, token };
+        self.producer.send(&letter.source.topic, record).await
+    }
+
+    /// Waits for the letters that were sent, and returns the outcome at each index.
+    async fn outcomes(&self) -> BTreeMap<usize, Result<(), ClientFailure>> {
+        let mut outcomes = BTreeMap::new();
+        for Delivery { tokens, outcome, .. } in self.flush().await {
+            let outcome = outcome.map(drop);
+            outcomes.extend(tokens.into_iter().map(|token| (token as usize, outcome.clone())));
+        }
+        outcomes
     }
 
     async fn flush(&self) -> Vec<Delivery> {
@@ -260,25 +327,34 @@ impl Sender {
     }
 }
 
+/// A letter on its way back.
+#[derive(Debug)]
+struct Outgoing {
+    id: LetterId,
+    record: Option<Fingerprint>,
+    source: TopicPartition,
+    content: Content,
+}
+
 /// The letters that are sent but not noted.
 #[derive(Debug, Default)]
 struct Round {
-    letters: Vec<LetterId>,
+    letters: Vec<Outgoing>,
+    /// These are only noted.
+    duplicates: BTreeSet<LetterId>,
     size_bytes: usize,
     begun: Option<Monotonic>,
 }
 
 impl Round {
-    /// Returns the letter's token.
-    fn add(&mut self, id: LetterId, size_bytes: usize, now: Monotonic) -> u64 {
+    fn add(&mut self, letter: Outgoing, now: Monotonic) {
         self.begun.get_or_insert(now);
-        self.size_bytes += size_bytes;
-        self.letters.push(id);
-        self.letters.len() as u64 - 1
+        self.size_bytes += letter.content.size_bytes();
+        self.letters.push(letter);
     }
 
     fn is_over(&self, now: Monotonic) -> bool {
-        self.letters.len() >= ROUND_LETTERS
+        self.letters.len() + self.duplicates.len() >= ROUND_LETTERS
             || self.size_bytes >= ROUND_BYTES
             || self.begun.is_some_and(|begun| now.since(begun) >= ROUND_TIME)
     }

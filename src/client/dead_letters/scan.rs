@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use crate::cluster::Cluster;
 use crate::copying::page;
+use crate::dead_letters::duplicates::{Fingerprint, SentRecords};
 use crate::dead_letters::ledger::{Block, Ledger};
 use crate::dead_letters::letter::{Letter, LetterId, Typed};
 use crate::dead_letters::sources::{Permit, Sources};
@@ -16,6 +17,7 @@ use crate::options::ConsumerOptions;
 use crate::reading::PageSize;
 use ottla_record::Search;
 use ottla_schema::reader::Reader;
+use ottla_security::acl::Operation;
 use ottla_types::{ErrorCode, Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
 
 const PAGE: PageSize = PageSize { records: 1_000, bytes: 512 << 10 };
@@ -84,11 +86,10 @@ impl Selection {
         self.with_redriven || matches!(self.extent, Extent::One(_))
     }
 
-    /// Decides what can be decided without the original.
-    fn may_have(&self, letter: &Letter) -> bool {
+    /// True if the letter is of its group and its source.
+    fn names(&self, letter: &Letter) -> bool {
         let origin = letter.origin.as_ref();
-        (self.takes_redriven() || !letter.is_redriven)
-            && self.group.as_ref().is_none_or(|it| Some(it) == origin.map(|it| &it.group))
+        self.group.as_ref().is_none_or(|it| Some(it) == origin.map(|it| &it.group))
             && self.source.as_ref().is_none_or(|it| Some(it) == origin.map(|it| &it.source.topic))
     }
 
@@ -107,6 +108,9 @@ pub struct Scan {
     pub(super) sources: Sources,
     pub(super) selection: Selection,
     pub(super) schemas: Option<(Reader, Typed)>,
+    /// True to read the letters that were sent back too, and to add their records to `sent`.
+    pub(super) is_redriving: bool,
+    pub(super) sent: SentRecords,
     options: ConsumerOptions,
     /// What is not read yet. No span is empty.
     spans: VecDeque<(PartitionId, Range<Offset>)>,
@@ -161,6 +165,8 @@ impl Scan {
             unreadable,
             unsearched: 0,
             schemas: None,
+            is_redriving: false,
+            sent: SentRecords::default(),
         })
     }
 
@@ -242,12 +248,23 @@ impl Scan {
         Ok(count)
     }
 
+    pub(super) async fn fingerprint(
+        &mut self,
+        letter: &Letter,
+    ) -> Result<Option<Fingerprint>, ClientFailure> {
+        let Some(origin) = &letter.origin else { return Ok(None) };
+        // This fetches the source's metadata.
+        let checked = self.sources.check(&origin.source, Operation::Write).await?;
+        Ok(checked.ok().map(|_| Fingerprint::of(letter, origin, &self.cluster.metadata())))
+    }
+
     async fn read_page(&mut self) -> Result<(), ClientFailure> {
         let Some((partition, left)) = self.spans.pop_front() else { return Ok(()) };
         let first = LetterId { partition, offset: left.start };
         let sent = self.ledger.block(first).await?;
         let mut span = left.start..left.end.min(Block::end(first));
-        while !self.selection.takes_redriven() && !span.is_empty() && sent.has(span.start) {
+        let reads_redriven = self.selection.takes_redriven() || self.is_redriving;
+        while !reads_redriven && !span.is_empty() && sent.has(span.start) {
             span.start = span.start.plus(1);
         }
         let log = TopicPartition { topic: self.selection.topic.clone(), partition };
@@ -257,8 +274,15 @@ impl Scan {
         };
         for record in &records {
             let letter = Letter { is_redriven: sent.has(record.offset), ..Letter::of(record) };
-            if self.selection.may_have(&letter) {
+            if !self.selection.names(&letter) {
+                continue;
+            }
+            if self.selection.takes_redriven() || !letter.is_redriven {
                 self.page.push_back(letter);
+            } else if self.is_redriving
+                && let Some(record) = self.fingerprint(&letter).await?
+            {
+                self.sent.add(record);
             }
         }
         if next < left.end {
