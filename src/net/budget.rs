@@ -22,6 +22,9 @@ const MAX_PAUSE: Duration = Duration::from_secs(2);
 /// And it has to read this much on average: else a few clients could keep the budget for hours.
 const MIN_BYTES_PER_SECOND: f64 = (256 << 10) as f64;
 
+/// For so long a response that is still being built does not count against its client.
+const BUILDING: Duration = Duration::from_secs(60);
+
 /// The budget of one node.
 #[derive(Debug)]
 pub struct ResponseBudget {
@@ -76,7 +79,7 @@ impl ResponseBudget {
         // Responses that wait have no other way.
         let _first = self.queue.try_lock().ok()?;
         (self.used_bytes().saturating_add(bytes) <= self.limit_bytes).then(|| {
-            share.count(bytes);
+            share.count(bytes, BUILDING);
             share
         })
     }
@@ -139,7 +142,7 @@ impl Share {
             let mut freed = pin!(budget.freed.notified());
             freed.as_mut().enable();
             match budget.make_room(bytes) {
-                Ok(()) => return self.count(bytes),
+                Ok(()) => return self.count(bytes, MAX_PAUSE),
                 Err(wait) => drop(tokio::time::timeout(wait, freed).await),
             }
         }
@@ -149,18 +152,18 @@ impl Share {
     pub fn admit_now(&self) {
         let bytes = self.bytes.load(Ordering::Relaxed);
         let _ = self.budget.make_room(bytes);
-        self.count(bytes);
+        self.count(bytes, MAX_PAUSE);
     }
 
-    fn count(&self, bytes: usize) {
-        let deadline = self.budget.clock.monotonic().plus(MAX_PAUSE);
+    fn count(&self, bytes: usize, pause: Duration) {
+        let deadline = self.budget.clock.monotonic().plus(pause);
         let unsent = Unsent { connection_id: self.connection_id, bytes, deadline };
         let mut usage = self.budget.usage.lock();
         usage.bytes += bytes;
         usage.responses.insert(self.id, unsent);
     }
 
-    /// Gives back what the response has not needed.
+    /// Gives back what the response has not needed, now that it is built. Its client's time to read begins.
     pub fn shrink_by(&self, bytes: usize) {
         self.note_sent(0, bytes);
     }

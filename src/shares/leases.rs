@@ -71,13 +71,25 @@ impl SharePartitions {
         // As numbers they are compared in constant time.
         let is_proved = |lease: Lease| lease.proof(id, offset).as_u128() == proof.as_u128();
         let proved = split(&holder).filter(|(lease, _, _)| is_proved(*lease));
-        let (lease, owner, _) = proved.ok_or_else(|| stale(OTHER_DELIVERY))?;
+        let (lease, owner, member) = proved.ok_or_else(|| stale(OTHER_DELIVERY))?;
         if lease.owner(principal) != owner {
             return Err(ShareError::new(ErrorCode::GroupAuthorizationFailed, OTHER_USER));
         }
-        state.leases_in_doubt.remove(&holder);
+        let (was_in_doubt, now) = (state.leases_in_doubt.contains_key(&holder), self.context.now());
         let acknowledgement = Acknowledgement { offsets: offset..offset.plus(1), kind };
-        partition.acknowledge(&mut state, &holder, &[acknowledgement], settings, self.context.now())
+        let stored = partition.acknowledge(&mut state, &holder, &[acknowledgement], settings, now);
+        drop(state);
+        // The worker has all receipts of this lease.
+        if was_in_doubt {
+            self.of_group(&key.group)
+                .iter()
+                .for_each(|it| _ = it.state().leases_in_doubt.remove(&holder));
+        } else if let Some(session) =
+            self.sessions.lock().get(&(Arc::clone(&key.group), member.into()))
+        {
+            session.note_handed_out(&holder);
+        }
+        stored
     }
 
     /// Puts the pending leases of a session that has ended in doubt.

@@ -79,8 +79,8 @@ pub(super) struct State {
     pub scan_error: Option<ErrorCode>,
     pub paging_error: Option<ErrorCode>,
     pub notices: Notices,
-    /// Since when due records do not come from remote storage.
-    pub remote_late_since: Option<Monotonic>,
+    /// The first and the last time that due records did not come from remote storage, since any has.
+    pub remote_late: Option<(Monotonic, Monotonic)>,
     /// By holder, the time from which its records go to the next fetch.
     pub leases_in_doubt: BTreeMap<Arc<str>, Monotonic>,
     /// The longest waiting comes first.

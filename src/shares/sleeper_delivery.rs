@@ -18,6 +18,8 @@ use ottla_types::{ErrorCode, Offset, TimestampMs, guarded};
 const HELD_BYTES: usize = 256 << 10;
 /// Remote storage that gives no due record for so long holds the local ones back no more.
 const REMOTE_PATIENCE: Duration = Duration::from_secs(2);
+/// A read that was late so long ago says nothing about remote storage now. It outlasts the pause of the records.
+const REMOTE_MEMORY: Duration = Duration::from_secs(30);
 
 impl ShareContext {
     /// Tries once to acquire sleepers for a session.
@@ -95,10 +97,13 @@ impl ShareContext {
         }
         let (mut state, now) = (partition.state(), self.now());
         if has_come {
-            state.remote_late_since = None;
+            state.remote_late = None;
             return;
         }
-        let since = *state.remote_late_since.get_or_insert(now.monotonic);
+        let lasting =
+            state.remote_late.filter(|(_, last)| now.monotonic.since(*last) < REMOTE_MEMORY);
+        let since = lasting.map_or(now.monotonic, |(first, _)| first);
+        state.remote_late = Some((since, now.monotonic));
         if now.monotonic.since(since) >= REMOTE_PATIENCE {
             state.notices.unreadable = Some((first, now.wall));
             partition

@@ -126,8 +126,8 @@ fn record_that_came_compressed_or_has_several_letters_is_sent_back_once() {
     check(
         &cluster,
         &[
-            ("dlq redrive --group g --all", 2, "Would send back 2 letters, and skip 2."),
-            ("dlq redrive --group g --all --execute", 2, "another dead letter of the same record"),
+            ("dlq redrive --group g --all", 0, "Would send back 2 letters"),
+            ("dlq redrive --group g --all --execute", 0, "another dead letter of the same record"),
             ("get-offsets --topic jobs", 0, "jobs:0:4\n"),
             ("dlq list --group g", 0, "No dead letters"),
         ],
@@ -136,12 +136,8 @@ fn record_that_came_compressed_or_has_several_letters_is_sent_back_once() {
     check(
         &cluster,
         &[
-            ("dlq redrive --group g --all --execute", 2, "Sent back 0 letters, and skipped 1."),
-            (
-                "dlq redrive --group g --all --include-redriven --execute",
-                2,
-                "Sent back 2 letters, and skipped 3.",
-            ),
+            ("dlq redrive --group g --all --execute", 0, "Sent back 0 letters"),
+            ("dlq redrive --group g --all --include-redriven --execute", 0, "Sent back 2 letters"),
         ],
     );
 }

@@ -87,10 +87,8 @@ async fn end_of_a_session_frees_only_the_leases_that_may_have_reached_nobody() {
         gateway.hand_out().await;
         assert_eq!(lease(&mut gateway, 2, 1).await, [(1, 1, 1)]);
         assert_eq!(lease(&mut gateway, 3, 1).await, [(2, 2, 1)]);
-        drop(gateway);
-        until("the session to end", async || (queue.described().await.sessions == 0).then_some(()))
-            .await;
         assert_eq!(settle(&queue, Renew, &[receipt(&queue, 2, 1)]).await, [OK]);
+        drop(gateway);
         assert_eq!(queue.member("other").await.acquire().await, [(2, 2, 1)]);
         let all = [receipt(&queue, 1, 0), receipt(&queue, 2, 1), receipt(&queue, 3, 2)];
         assert_eq!(settle(&queue, Accept, &all).await, [OK, OK, STALE]);

@@ -57,6 +57,7 @@ pub struct Redrive {
 pub struct Progress {
     /// The letters that their sources have acknowledged; in a dry run, those that would be sent.
     pub sent: u64,
+    /// The letters that stay unsent. Duplicates of those that were sent do not count.
     pub skipped: u64,
     /// The offsets of the dead-letter topic that are left.
     pub left_offsets: i64,
@@ -140,21 +141,26 @@ impl Run<'_> {
     }
 
     async fn take(&mut self, letter: &Letter) -> Result<(), ClientFailure> {
-        let (id, record) = (letter.id, self.scan.fingerprint(letter).await?);
+        let id = letter.id;
+        // First, since it knows whether the source may have been created anew, with other records at these offsets.
+        let (source, content) = match self.outgoing(letter).await? {
+            Ok(outgoing) => outgoing,
+            Err(obstacle) => {
+                self.skip(id, &obstacle);
+                return Ok(());
+            }
+        };
+        let record = self.scan.fingerprint(letter).await?;
         if record.is_some() && self.round.letters.iter().any(|it| it.record == record) {
             // The other one may be refused.
             self.finish_round().await?;
         }
         if record.is_some_and(|record| self.scan.sent.has(record)) {
             self.round.duplicates.extend(self.redrive.executes.then_some(id));
-            self.skip(id, &Obstacle::Duplicate);
+            self.watcher.skipped(id, &Obstacle::Duplicate);
             return Ok(());
         }
-        match self.outgoing(letter).await? {
-            Ok((source, content)) => self.send(Outgoing { id, record, source, content }).await?,
-            Err(obstacle) => self.skip(id, &obstacle),
-        }
-        Ok(())
+        self.send(Outgoing { id, record, source, content }).await
     }
 
     fn throttle_time(&self) -> Duration {

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::OwnedRwLockReadGuard;
+
 use crate::error::ClientFailure;
 use crate::shares::consumer::acquired::{Acquired, Delivery};
 use crate::shares::consumer::held::{self, Acknowledgement, Acknowledgements};
@@ -22,6 +24,7 @@ pub(super) struct Room {
 #[derive(Debug)]
 pub(super) struct Grant {
     session: Arc<Session>,
+    _counted: OwnedRwLockReadGuard<()>,
     lease: Lease,
     pub(super) lock_duration: Duration,
     undecoded: Vec<(TopicIdPartition, Acquired)>,
@@ -31,11 +34,11 @@ pub(super) struct Grant {
 
 impl Grant {
     pub(super) fn new(
-        session: Arc<Session>,
+        (session, _counted): (Arc<Session>, OwnedRwLockReadGuard<()>),
         (lease, lock_duration): (Lease, Duration),
         undecoded: Vec<(TopicIdPartition, Acquired)>,
     ) -> Grant {
-        Grant { session, lease, lock_duration, undecoded, decoded: Vec::new() }
+        Grant { session, _counted, lease, lock_duration, undecoded, decoded: Vec::new() }
     }
 
     pub(super) fn count(&self) -> usize {

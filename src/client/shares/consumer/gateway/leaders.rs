@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, RwLock};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
@@ -71,6 +71,8 @@ pub(super) struct Leaders {
     wants_metadata: Notify,
     /// Wakes one fetch. If that leaves records, the next is woken.
     pub(super) records_came: Notify,
+    /// Each grant holds it for reading.
+    pub(super) grants: Arc<RwLock<()>>,
 }
 
 impl Leaders {
@@ -83,6 +85,7 @@ impl Leaders {
             turns: AtomicUsize::new(0),
             wants_metadata: Notify::new(),
             records_came: Notify::new(),
+            grants: Arc::default(),
         }
     }
 
@@ -215,6 +218,7 @@ impl Leaders {
         lease: Lease,
         wanted: usize,
     ) -> Option<Grant> {
+        let counted = Arc::clone(&self.grants).try_read_owned().ok()?;
         let session = leader.state.lock().session.clone();
         let acquiring = async {
             let session = session.ok_or_else(over)?;
@@ -235,7 +239,7 @@ impl Leaders {
         let (session, response) = outcome.ok().filter(|_| has_delivered)?;
         let lock_ms = u64::try_from(response.acquisition_lock_timeout_ms).unwrap_or(0);
         Some(Grant::new(
-            session,
+            (session, counted),
             (lease, Duration::from_millis(lock_ms)),
             acquired_in(response, &self.member),
         ))

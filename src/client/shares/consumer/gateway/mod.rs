@@ -15,10 +15,12 @@ mod leaders;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{Timeout, timeout};
 
 use super::fetcher::{PATIENCE, by_leader};
 use super::membership::Membership;
@@ -38,6 +40,14 @@ use ottla_types::{Monotonic, Random};
 
 /// The fetch that was woken may have been dropped. So the others look for themselves after this time.
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
+
+/// A fetch that finds nothing else waits for so long for a leader that is late, whatever its own wait.
+const LATE: Duration = Duration::from_secs(5);
+/// The longest time that records on their way to workers hold up the gateway's end.
+const HANDING_OVER: Duration = Duration::from_secs(1);
+
+/// The acquisitions of one fetch that have taken too long.
+type Late = FuturesUnordered<Timeout<oneshot::Receiver<Option<Grant>>>>;
 
 /// The records of one fetch.
 #[derive(Debug, Default)]
@@ -97,22 +107,26 @@ impl ShareGateway {
     /// Returns up to `max_records` records as soon as there are any, or none after `wait`. Any number of fetches
     /// may be under way, and each may be dropped.
     pub async fn fetch(&self, max_records: usize, wait: Duration) -> Result<Leased, ClientFailure> {
-        let deadline = self.now().plus(wait);
+        let (deadline, mut late) = (self.now().plus(wait), Late::new());
         loop {
             self.member.check()?;
-            let is_throttled = !self.member.cluster.throttle_time(ApiKey::ShareFetch).is_zero();
-            if !is_throttled && self.leaders.have_records() {
-                let leased = self.take(max_records, deadline).await?;
-                if !leased.records.is_empty() {
-                    return Ok(leased);
+            let mut grants = self.acquire(max_records, deadline, &mut late).await;
+            if grants.is_empty() {
+                self.leaders.refusal().map_or(Ok(()), Err)?;
+                let left = if late.is_empty() { deadline.since(self.now()) } else { LATE };
+                if left.is_zero() {
+                    return Ok(Leased::default());
+                }
+                tokio::select! {
+                    biased;
+                    Some(arrived) = late.next() => grants.extend(arrived.ok().and_then(Result::ok).flatten()),
+                    _ = timeout(left.min(LOOK_AGAIN), self.leaders.records_came.notified()) => {}
                 }
             }
-            self.leaders.refusal().map_or(Ok(()), Err)?;
-            let left = deadline.since(self.now());
-            if left.is_zero() {
-                return Ok(Leased::default());
+            let leased = self.decode(grants).await?;
+            if !leased.records.is_empty() || (late.is_empty() && self.now() >= deadline) {
+                return Ok(leased);
             }
-            _ = timeout(left.min(LOOK_AGAIN), self.leaders.records_came.notified()).await;
         }
     }
 
@@ -147,23 +161,16 @@ impl ShareGateway {
     pub async fn close(&self) {
         self.member.end(ClientFailure::Group("the gateway is closed".to_owned()));
         self.leaders.records_came.notify_waiters();
+        // The end of a session would put them in doubt.
+        let _no_grants = timeout(HANDING_OVER, self.leaders.grants.write()).await;
         _ = timeout(CLOSING, self.leaders.finish_sessions()).await;
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
         tasks.shutdown().await;
         _ = timeout(CLOSING, self.member.leave()).await;
     }
 
-    /// Acquires records from the leaders that have some, one after the other, and decodes them.
-    async fn take(&self, max_records: usize, deadline: Monotonic) -> Result<Leased, ClientFailure> {
+    async fn decode(&self, grants: Vec<Grant>) -> Result<Leased, ClientFailure> {
         let memory = self.member.options.consumer.memory.as_deref();
-        let grants = {
-            let reserving = async { Some(memory?.fetched.reserve(RESPONSE_BYTES).await) };
-            let patience = deadline.since(self.now()).max(PATIENCE);
-            let Ok(_reservation) = timeout(patience, reserving).await else {
-                return Ok(Leased::default());
-            };
-            self.acquire(max_records).await
-        };
         let Some(lock_duration) = grants.iter().map(|it| it.lock_duration).min() else {
             return Ok(Leased::default());
         };
@@ -183,28 +190,45 @@ impl ShareGateway {
         room.failure.filter(|_| leased.records.is_empty()).map_or(Ok(leased), Err)
     }
 
-    async fn acquire(&self, mut wanted: usize) -> Vec<Grant> {
+    /// Acquires records from the leaders that have some, one after the other.
+    async fn acquire(&self, mut wanted: usize, deadline: Monotonic, late: &mut Late) -> Vec<Grant> {
         let (mut grants, mut size_bytes) = (Vec::new(), 0);
+        if self.is_throttled() || !self.leaders.have_records() {
+            return grants;
+        }
+        let memory = self.member.options.consumer.memory.as_deref();
+        let reserving = async { Some(memory?.fetched.reserve(RESPONSE_BYTES).await) };
+        let Ok(_reservation) = timeout(deadline.since(self.now()).max(PATIENCE), reserving).await
+        else {
+            return grants;
+        };
         for leader in self.leaders.with_records() {
-            if wanted == 0 || size_bytes >= RESPONSE_BYTES {
+            if wanted == 0 || size_bytes >= RESPONSE_BYTES || self.is_throttled() {
                 break;
             }
-            let (granted, grant) = oneshot::channel();
+            let (granted, mut grant) = oneshot::channel();
             let lease = Lease(self.random.uuid());
             let acquiring = Arc::clone(&self.leaders).acquire(Arc::clone(&leader), lease, wanted);
             // It goes on without this fetch. What nobody receives is dropped, and so released.
             self.spawn(async move { _ = granted.send(acquiring.await) });
-            match timeout(PATIENCE, grant).await {
+            match timeout(PATIENCE, &mut grant).await {
                 Ok(Ok(Some(grant))) => {
                     wanted = wanted.saturating_sub(grant.count());
                     size_bytes += grant.size_bytes();
                     grants.push(grant);
                 }
                 Ok(Ok(None) | Err(_)) => {}
-                Err(_) => leader.note_late(),
+                Err(_) => {
+                    leader.note_late();
+                    late.push(timeout(LATE, grant));
+                }
             }
         }
         grants
+    }
+
+    fn is_throttled(&self) -> bool {
+        !self.member.cluster.throttle_time(ApiKey::ShareFetch).is_zero()
     }
 
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
