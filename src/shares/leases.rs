@@ -108,8 +108,9 @@ impl SharePartitions {
 }
 
 const NOT_LOCKED: &str = "its record is not locked in this group: the receipt was used already, its lock \
-                          has expired, or the partition has a new leader";
-const OTHER_DELIVERY: &str = "its record is locked under another receipt";
+                          has expired, the offsets were reset, or the partition has a new leader";
+const OTHER_DELIVERY: &str =
+    "its record is locked under another receipt, or it is for another group";
 const OTHER_USER: &str = "another user has fetched this record, and only that user can settle it";
 
 impl SharePartition {

@@ -31,7 +31,7 @@ impl Notices {
         let unreadable = self.unreadable.filter(is_recent).map(|(offset, _)| {
             format!(
                 "The record at offset {offset} cannot be read. It is tried again, and other records go on. \
-                 The leader's log says why. Cancel it if the log cannot be repaired."
+                 The leader's log says why. Cancel it only if its segment or object is damaged for good."
             )
         });
         let unusable = self.unusable.as_ref().map(|last| match self.unusable_count {

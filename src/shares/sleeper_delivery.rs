@@ -74,7 +74,7 @@ impl ShareContext {
         }
         let (records, readings) = read?;
         if let Some(first) = acquired.first().filter(|_| room.is_empty) {
-            self.watch_remote_reads(partition, first.offset, !readings.is_empty(), settings);
+            self.watch_remote_reads(partition, first.offset, &readings, settings);
         }
         Ok(match delivered.is_empty() {
             false => Attempt::Delivered(records, delivered),
@@ -83,12 +83,12 @@ impl ShareContext {
         })
     }
 
-    /// Fetches take the lowest offsets first. So while those do not come from remote storage, they all pause.
+    /// Fetches take the lowest offsets first. If those do not come from remote storage, local ones get a turn.
     fn watch_remote_reads(
         &self,
         partition: &SharePartition,
         first: Offset,
-        has_come: bool,
+        readings: &[Reading],
         settings: &ShareSettings,
     ) {
         let local_start = partition.replica.log().local_log_start_offset();
@@ -96,7 +96,11 @@ impl ShareContext {
             return;
         }
         let (mut state, now) = (partition.state(), self.now());
-        if has_come {
+        if matches!(readings, [] | [Reading::Unreadable]) {
+            partition.change(&mut state, settings, |it| it.sleepers.prefer_from(local_start));
+        }
+        // One that has failed pauses by itself. Those that hang would leave no room for others to wake.
+        if !readings.is_empty() {
             state.remote_late = None;
             return;
         }

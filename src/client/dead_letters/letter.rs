@@ -155,7 +155,7 @@ pub enum Obstacle {
     #[error("it was redriven before")]
     Redriven,
     #[error(
-        "another dead letter of the same record was redriven, so this one counts as redriven too"
+        "another dead letter of the same record comes first, and the record goes back only once"
     )]
     Duplicate,
     /// By its source, or for a doubt about its original.

@@ -14,6 +14,8 @@ use ottla_types::{ErrorCode, NodeId, Offset, TopicIdPartition, TopicName};
 
 /// For so long a receipt waits for its partition to get a leader.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// A leader that does not answer for so long may have been replaced.
+const SILENCE: Duration = Duration::from_millis(500);
 
 /// Names one delivery of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,7 +49,11 @@ impl Cluster {
             }
             let calls = by_leader.into_iter().map(|(leader, indexes)| async move {
                 let own: Vec<Receipt> = indexes.iter().map(|index| receipts[*index]).collect();
-                let sent = self.send_receipts(leader, group, &own, acknowledgement).await;
+                let sent = tokio::select! {
+                    biased;
+                    sent = self.send_receipts(leader, group, &own, acknowledgement) => sent,
+                    () = self.until_replaced(leader, topic, &own) => Err(no_leader()),
+                };
                 indexes
                     .into_iter()
                     .zip(sent.unwrap_or_else(|failure| vec![Err(failure); own.len()]))
@@ -84,6 +90,15 @@ impl Cluster {
                 ClientFailure::Refused { code: ErrorCode::InvalidRecordState, message }
             })?;
         partition.leader.ok_or_else(no_leader)
+    }
+
+    /// Returns once a leader that is silent leads none of these records any more.
+    async fn until_replaced(&self, leader: NodeId, topic: &TopicName, receipts: &[Receipt]) {
+        while receipts.iter().any(|it| self.leader_of(topic, it.id).is_ok_and(|it| it == leader)) {
+            tokio::time::sleep(SILENCE).await;
+            // After an error it goes on waiting.
+            _ = self.refresh(Some(std::slice::from_ref(topic)), false).await;
+        }
     }
 
     /// The receipts are of one topic.

@@ -48,7 +48,10 @@ impl Sleepers {
         let mut first_share = None;
         let turn = self.next_suspect.take_if(|_| takes_suspects);
         let turn = turn.filter(|offset| *offset < end && self.order.ready.contains(offset));
-        let offsets = (turn.map_or(Bound::Unbounded, Bound::Included), Bound::Excluded(end));
+        let has_any =
+            |from: &Offset| self.order.ready.range(*from..).next().is_some_and(|it| *it < end);
+        let from = turn.or(self.next_from.take().filter(has_any));
+        let offsets = (from.map_or(Bound::Unbounded, Bound::Included), Bound::Excluded(end));
         for loose in self.order.ready.range(offsets).filter_map(|offset| self.loose.get(offset)) {
             let Sleeper { offset, delivery_count, .. } = loose.sleeper;
             let share = suspects_share(rules.max_record_locks / 4, delivery_count, rules);
@@ -90,6 +93,12 @@ impl Sleepers {
             Reading::Left => self.change(acquired.offset, |_, phase| *phase = Phase::Awake),
         }
         reading == Reading::Found
+    }
+
+    /// Lets the next fetch take those from `offset` on first. Otherwise many unreadable ones before them, which
+    /// wake again and again, would keep them waiting for ever.
+    pub fn prefer_from(&mut self, offset: Offset) {
+        self.next_from = Some(offset);
     }
 
     /// Takes all that could be delivered now and lie before `end` for unreadable.

@@ -65,6 +65,8 @@ pub struct Sleepers {
     /// The record that has failed often, at which the last acquisition has stopped. The next begins there: in a backlog
     /// lower offsets keep coming, and it would wait for them all.
     pub(super) next_suspect: Option<Offset>,
+    /// The next fetch begins here, if that finds a sleeper.
+    pub(super) next_from: Option<Offset>,
     /// No lock expires earlier. It may be earlier than every lock.
     pub(super) next_expiry: Option<Monotonic>,
     /// No pause ends later.

@@ -233,6 +233,16 @@ fn sleeper_that_cannot_be_read_is_tried_again_later_and_lets_others_pass() {
 }
 
 #[test]
+fn local_sleepers_get_the_turn_after_one_in_a_store_has_failed() {
+    let mut world = World::with(RULES, &[delayed(1), delayed(1), delayed(1)]);
+    world.wait(1);
+    for expected in [2, 0] {
+        world.change(|queue| queue.sleepers.prefer_from(Offset(2)));
+        assert_eq!(world.fetch_counted("a", 1), [(expected, 1)]);
+    }
+}
+
+#[test]
 fn sleepers_in_a_store_that_is_away_pause_together() {
     let mut world = World::with(RULES, &[delayed(1), delayed(1), delayed(1)]);
     world.wait(1);
