@@ -96,6 +96,8 @@ pub struct GroupCoordinator {
     random: Arc<dyn Random>,
     /// The ends of partitions without a replica on this broker, as last reported by their leaders.
     remote_ends: Mutex<BTreeMap<TopicPartition, Offset>>,
+    /// Their starts, where share groups read them.
+    remote_starts: Mutex<BTreeMap<TopicPartition, Offset>>,
 }
 
 impl std::fmt::Debug for GroupCoordinator {
@@ -142,7 +144,12 @@ impl GroupCoordinator {
         let perform: Perform<GroupMachine> = Arc::new(perform);
         let topic = TopicName::new(topic_name::CONSUMER_OFFSETS);
         let coordinator = Coordinator::new(topic, replicas, seams, options, new_machine, perform);
-        Arc::new(Self { coordinator, random, remote_ends: Mutex::default() })
+        Arc::new(Self {
+            coordinator,
+            random,
+            remote_ends: Mutex::default(),
+            remote_starts: Mutex::default(),
+        })
     }
 
     /// Starts to follow the replicas' roles.
@@ -214,6 +221,18 @@ impl GroupCoordinator {
     /// The end of a partition: by this broker's replica, or else by what its leader last reported.
     pub fn known_end(&self, partition: &TopicPartition) -> Option<Offset> {
         self.local_end(partition).or_else(|| self.remote_ends.lock().get(partition).copied())
+    }
+
+    /// The same for its start.
+    pub fn known_start(&self, partition: &TopicPartition) -> Option<Offset> {
+        match self.coordinator.replicas().partition(partition) {
+            Ok(replica) => Some(replica.log().log_start_offset()),
+            Err(_) => self.remote_starts.lock().get(partition).copied(),
+        }
+    }
+
+    pub fn note_remote_starts(&self, reported: BTreeMap<TopicPartition, Offset>) {
+        *self.remote_starts.lock() = reported;
     }
 
     /// The end of a partition of which this broker has a replica.

@@ -47,7 +47,7 @@ impl Attachment {
     pub(super) fn offer(&self, settings: &ShareSettings) -> Result<Option<Offer>, Closed> {
         let ends = self.partition.ends(settings);
         let mut state = self.partition.state();
-        self.partition.end_doubts(&mut state, settings);
+        self.partition.end_pending_leases(&mut state, settings);
         let has_work = |queue: &ShareQueue| {
             let scan = queue.scan_offset(ends.delays, rules(settings));
             scan.is_some_and(|from| from < ends.readable) || queue.is_outdated(rules(settings))
@@ -152,6 +152,7 @@ impl ShareContext {
         };
         Ok(match partition.change(&mut state, settings, acquire) {
             Some(acquired) if !acquired.is_empty() => {
+                state.pending_leases.add((&session.member, holder), now.plus(rules.lock_duration));
                 Attempt::Delivered(Records { held: read.records, unread: read.unread }, acquired)
             }
             Some(_) | None => Attempt::Passed,

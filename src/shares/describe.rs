@@ -1,6 +1,5 @@
 //! Says what a share partition does now, and why it stands still.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -8,7 +7,7 @@ use bytes::Bytes;
 use super::leases::member_of;
 use super::partition::{State, readable_end, rules};
 use super::partitions::SharePartitions;
-use crate::in_flight::{Crowding, Holder, MAX_HOLDING_KEYS, ShareQueue};
+use crate::in_flight::{Crowding, MAX_HOLDING_KEYS, ShareQueue};
 use ottla_metadata::share_settings::ShareSettings;
 use ottla_protocol::own::describe_share_partitions::{
     DescribedSharePartition, HotKey, SharePartitionHolder,
@@ -109,7 +108,7 @@ impl SharePartitions {
             due_ms: busy.due.unwrap_or(TimestampMs::NONE).0,
         });
         described.hot_keys = hot_keys.collect();
-        let holders = by_member(queue.holders()).into_iter().take(MAX_HOLDERS).map(|holder| {
+        let holders = queue.holders_by(member_of).into_iter().take(MAX_HOLDERS).map(|holder| {
             let left = holder.expires_at.since(now).as_millis();
             SharePartitionHolder {
                 member_id: (&*holder.member).into(),
@@ -151,24 +150,6 @@ impl SharePartitions {
         }
         None
     }
-}
-
-/// Adds up the leases of each member. The holders come and stay in the order of their first offsets.
-fn by_member(holders: Vec<Holder>) -> Vec<Holder> {
-    let (mut members, mut places) = (Vec::<Holder>::new(), BTreeMap::new());
-    for holder in holders {
-        let member: Arc<str> = member_of(&holder.member).into();
-        let place = *places.entry(Arc::clone(&member)).or_insert(members.len());
-        match members.get_mut(place) {
-            Some(sum) => {
-                sum.records += holder.records;
-                sum.delivery_count = sum.delivery_count.max(holder.delivery_count);
-                sum.expires_at = sum.expires_at.min(holder.expires_at);
-            }
-            None => members.push(Holder { member, ..holder }),
-        }
-    }
-    members
 }
 
 /// Why records that wait are not delivered, or not finished.

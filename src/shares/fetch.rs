@@ -86,10 +86,6 @@ impl ShareFetch {
         let mut state = session.state.lock();
         state.wake = Some(Arc::clone(&wake));
         state.fetches += 1;
-        if let Some(lease) = &lease {
-            // Already now: the session may end while the fetch acquires.
-            state.leases.add(Arc::clone(lease));
-        }
         let holder = lease.unwrap_or_else(|| Arc::clone(&session.member));
         let paused =
             state.last_fetch_ended.take().map(|at| all.context.clock.monotonic().since(at));
@@ -329,12 +325,8 @@ impl ShareFetch {
 
     fn finish(mut self) -> Fetched {
         self.leave();
-        let is_leased = self.holder != self.session.member;
-        let has_more = is_leased && self.has_offer();
+        let has_more = self.holder != self.session.member && self.has_offer();
         let mut state = self.session.state.lock();
-        if is_leased && !self.partitions.iter().any(|it| matches!(it.delivery, Some(Ok(_)))) {
-            state.leases.remove(&self.holder);
-        }
         state.last_fetch_ended = Some(self.all.context.clock.monotonic());
         let mut deliveries = BTreeMap::new();
         for FetchedPartition { id, attachment, reported, delivery } in self.partitions.drain(..) {

@@ -3,8 +3,9 @@
 //! A node fetches under a new [`Lease`] each time, and gives its worker a receipt for each record. Any node can
 //! bring that receipt here. So the leader alone knows who holds what.
 //!
-//! The node reports when its worker has the receipts. If its session ends before, nobody may have them, and the
-//! window would fill up behind those records. So they are *in doubt*, and are soon given to the next fetch.
+//! The node reports when its worker has the receipts. Until then the lease is *pending*, and its end counts no
+//! delivery. If the node's session ends first, nobody may have them, and the window would fill up behind those
+//! records. So they are soon given to the next fetch.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,16 +15,16 @@ use uuid::fmt::{Hyphenated, Simple};
 
 use super::partition::{SharePartition, State, Stored, rules};
 use super::partitions::SharePartitions;
-use super::session::PendingLeases;
-use crate::in_flight::{AcknowledgeType, Acknowledgement, ShareError, ShareQueue};
+use super::session::ShareSession;
+use crate::in_flight::{AcknowledgeType, Acknowledgement, ShareError};
 use ottla_metadata::share_settings::ShareSettings;
 use ottla_security::lease::Lease;
 use ottla_types::machine::Now;
 use ottla_types::share::SharePartitionKey;
 use ottla_types::{ErrorCode, Offset, TopicIdPartition};
 
-/// The time in which a receipt can still show that records in doubt have reached their worker.
-const DOUBT: Duration = Duration::from_secs(1);
+/// The time after a session's end in which a receipt can still show that its lease has reached a worker.
+const GRACE: Duration = Duration::from_secs(1);
 
 /// Returns the name under which a lease holds records. It is longer than any member's id.
 pub fn holder(lease: Lease, principal: &str, member: &str) -> Arc<str> {
@@ -71,38 +72,33 @@ impl SharePartitions {
         // As numbers they are compared in constant time.
         let is_proved = |lease: Lease| lease.proof(id, offset).as_u128() == proof.as_u128();
         let proved = split(&holder).filter(|(lease, _, _)| is_proved(*lease));
-        let (lease, owner, member) = proved.ok_or_else(|| stale(OTHER_DELIVERY))?;
+        let (lease, owner, _) = proved.ok_or_else(|| stale(OTHER_DELIVERY))?;
         if lease.owner(principal) != owner {
             return Err(ShareError::new(ErrorCode::GroupAuthorizationFailed, OTHER_USER));
         }
-        let (was_in_doubt, now) = (state.leases_in_doubt.contains_key(&holder), self.context.now());
+        let (was_pending, now) = (state.pending_leases.remove(&holder), self.context.now());
         let acknowledgement = Acknowledgement { offsets: offset..offset.plus(1), kind };
         let stored = partition.acknowledge(&mut state, &holder, &[acknowledgement], settings, now);
         drop(state);
-        // The worker has all receipts of this lease.
-        if was_in_doubt {
-            self.of_group(&key.group)
-                .iter()
-                .for_each(|it| _ = it.state().leases_in_doubt.remove(&holder));
-        } else if let Some(session) =
-            self.sessions.lock().get(&(Arc::clone(&key.group), member.into()))
-        {
-            session.note_handed_out(&holder);
+        if was_pending {
+            self.note_handed_out(&key.group, &holder);
         }
         stored
     }
 
-    /// Puts the pending leases of a session that has ended in doubt.
-    pub(super) fn doubt_leases(&self, group: &Arc<str>, PendingLeases(pending): PendingLeases) {
-        if pending.is_empty() {
-            return;
-        }
-        let until = self.context.clock.monotonic().plus(DOUBT);
+    /// Notes that a worker has the receipts of a lease.
+    pub fn note_handed_out(&self, group: &Arc<str>, holder: &str) {
         for partition in self.of_group(group) {
-            let mut state = partition.state();
-            let holders = state.queue.as_ref().map(ShareQueue::holders).unwrap_or_default();
-            let doubted = holders.into_iter().filter(|it| pending.contains(&it.member));
-            state.leases_in_doubt.extend(doubted.map(|it| (it.member, until)));
+            partition.state().pending_leases.remove(holder);
+        }
+    }
+
+    pub(super) fn end_session(&self, session: &ShareSession) {
+        // First, so that it acquires no more.
+        session.end();
+        let deadline = self.context.clock.monotonic().plus(GRACE);
+        for partition in self.of_group(&session.group) {
+            partition.state().pending_leases.shorten(&session.member, deadline);
         }
     }
 }
@@ -114,15 +110,12 @@ const OTHER_DELIVERY: &str =
 const OTHER_USER: &str = "another user has fetched this record, and only that user can settle it";
 
 impl SharePartition {
-    /// Makes the records available that have been in doubt for long enough. No delivery is counted: most of them
-    /// have reached nobody, and must not die of that.
-    pub(super) fn end_doubts(&self, state: &mut State, settings: &ShareSettings) {
-        if state.leases_in_doubt.is_empty() {
-            return;
-        }
-        let now = Now { monotonic: self.clock.monotonic(), wall: self.clock.wall() };
-        let ended = state.leases_in_doubt.extract_if(.., |_, until| *until <= now.monotonic);
-        for (holder, _) in Vec::from_iter(ended) {
+    /// Makes the records of overdue pending leases available. No delivery is counted: most of them have reached
+    /// nobody, and must not die of that.
+    pub(super) fn end_pending_leases(&self, state: &mut State, settings: &ShareSettings) {
+        let monotonic = self.clock.monotonic();
+        for holder in state.pending_leases.take_overdue(monotonic) {
+            let now = Now { monotonic, wall: self.clock.wall() };
             self.change(state, settings, |queue| {
                 let undelivered =
                     |offsets| Acknowledgement { offsets, kind: AcknowledgeType::Undelivered };

@@ -3,7 +3,8 @@
 //!
 //! - [`in_flight`]: the rules: which records are in flight, with whom, and which are delayed (pure)
 //! - `session`: the share session of a member; `sessions`: opens and closes them
-//! - `fetch`: one fetch, with its long poll; `leases`: locks that outlast their session
+//! - `fetch`: one fetch, with its long poll; `leases`: locks that outlast their session; `pending_leases`: those
+//!   that may have reached no worker
 //! - `partitions`: [`SharePartitions`], all share partitions that are loaded; `partition`: one of them, with
 //!   its window and the requests that wait for it
 //! - `task`: loads a share partition, stores its changes, and expires its locks
@@ -73,6 +74,7 @@ mod notices;
 mod paging;
 mod partition;
 pub mod partitions;
+mod pending_leases;
 mod scanning;
 pub mod session;
 mod sessions;

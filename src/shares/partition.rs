@@ -10,6 +10,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 
 use super::notices::Notices;
+use super::pending_leases::PendingLeases;
 use crate::in_flight::{Acknowledgement, DeliveryRules, LogEnds, ShareError, ShareQueue};
 use ottla_log::Log;
 use ottla_metadata::share_settings::ShareSettings;
@@ -81,8 +82,7 @@ pub(super) struct State {
     pub notices: Notices,
     /// The first and the last time that due records did not come from remote storage, since any has.
     pub remote_late: Option<(Monotonic, Monotonic)>,
-    /// By holder, the time from which its records go to the next fetch.
-    pub leases_in_doubt: BTreeMap<Arc<str>, Monotonic>,
+    pub pending_leases: PendingLeases,
     /// The longest waiting comes first.
     pub fetches: BTreeMap<u64, WaitingFetch>,
     /// The dead records for which the writer of letters was last woken.

@@ -1,7 +1,7 @@
 //! A share session. A member has one with each leader: its partitions there, and an epoch that orders its
 //! requests.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -19,25 +19,6 @@ pub const INITIAL_EPOCH: i32 = 0;
 pub const FINAL_EPOCH: i32 = -1;
 /// The most partitions of a session that do not exist. Some may: this broker's metadata can be behind.
 const MAX_UNKNOWN_PARTITIONS: usize = 256;
-/// The most leases of a session that are not handed out yet. Older ones count as handed out.
-const MAX_PENDING_LEASES: usize = 4_096;
-
-/// The holders of a session's leases that are not known to have reached their workers.
-#[derive(Debug, Default)]
-pub(super) struct PendingLeases(pub VecDeque<Arc<str>>);
-
-impl PendingLeases {
-    pub fn add(&mut self, holder: Arc<str>) {
-        if self.0.len() >= MAX_PENDING_LEASES {
-            self.0.pop_front();
-        }
-        self.0.push_back(holder);
-    }
-
-    pub fn remove(&mut self, holder: &str) {
-        self.0.retain(|it| **it != *holder);
-    }
-}
 
 /// One partition of a session.
 #[derive(Debug, Default)]
@@ -60,7 +41,6 @@ pub(super) struct SessionState {
     /// Wakes the last fetch.
     pub wake: Option<Arc<Notify>>,
     pub partitions: BTreeMap<TopicIdPartition, SessionPartition>,
-    pub leases: PendingLeases,
 }
 
 impl SessionState {
@@ -128,18 +108,11 @@ impl ShareSession {
         if has_grown { check_known(partitions.keys().copied(), image) } else { Ok(()) }
     }
 
-    /// Notes that a worker has the receipts of a lease.
-    pub fn note_handed_out(&self, holder: &str) {
-        self.state.lock().leases.remove(holder);
-    }
-
-    /// Returns the leases that were not handed out.
-    pub(super) fn end(&self) -> PendingLeases {
+    pub(super) fn end(&self) {
         self.has_ended.store(true, Ordering::Release);
         let mut state = self.state.lock();
         state.begin_request();
         state.partitions.clear();
-        std::mem::take(&mut state.leases)
     }
 }
 

@@ -43,7 +43,7 @@ impl SharePartitions {
             return Err(ShareError::new(ErrorCode::ShareSessionLimitReached, message));
         }
         if let Some(replaced) = sessions.insert(key, Arc::clone(&session)) {
-            self.doubt_leases(&replaced.group, replaced.end());
+            self.end_session(&replaced);
         }
         let (all, connection_id) = (Arc::downgrade(self), context.connection_id);
         context.on_close.set(move || {
@@ -76,7 +76,7 @@ impl SharePartitions {
         let mut sessions = self.sessions.lock();
         if sessions.get(&key).is_some_and(|present| Arc::ptr_eq(present, session)) {
             sessions.remove(&key);
-            self.doubt_leases(&session.group, session.end());
+            self.end_session(session);
             // Under the lock, or this could release what the member's next session has acquired.
             self.release_member(&session.group, &session.member);
             self.session_closed.send_replace(());

@@ -47,6 +47,7 @@ impl ShareContext {
                 // Another fetch was quicker, and the window may have something.
                 return Ok(if room.is_empty { Attempt::Passed } else { Attempt::Nothing });
             }
+            state.pending_leases.add((&session.member, holder), now.plus(settings.lock_duration));
             if state.offer(ends, settings).is_some() {
                 state.wake_next_fetch();
             }

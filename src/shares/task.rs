@@ -263,7 +263,7 @@ impl Task {
             match due {
                 Some(due) if due <= now.monotonic => {
                     let settings = context.settings(&partition.key.group);
-                    partition.end_doubts(&mut partition.state(), &settings);
+                    partition.end_pending_leases(&mut partition.state(), &settings);
                     let expire = |it: &mut ShareQueue| it.expire_locks(rules(&settings), now);
                     if partition.change(&mut partition.state(), &settings, expire).is_none() {
                         // It is closed, and the task is about to end.

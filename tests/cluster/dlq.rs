@@ -141,3 +141,33 @@ fn record_that_came_compressed_or_has_several_letters_is_sent_back_once() {
         ],
     );
 }
+
+#[test]
+fn equal_letters_from_two_topics_of_one_name_are_not_taken_for_duplicates() {
+    let cluster = Cluster::start(1, "");
+    cluster.create_topic("dlq.jobs", 1, 1, &[("errors.deadletterqueue.group.enable", "true")]);
+    let configure = "configs --alter --group g --add-config \
+                     errors.deadletterqueue.topic.name=dlq.jobs,errors.deadletterqueue.copy.record.enable=true";
+    check(&cluster, &[(configure, 0, "")]);
+    for letters in [1, 2] {
+        cluster.create_topic("jobs", 1, 1, &[]);
+        let producer: BaseProducer = cluster.client().create().unwrap();
+        producer.send(BaseRecord::to("jobs").key("k").payload("tea")).unwrap();
+        producer.flush(Duration::from_secs(30)).unwrap();
+        let reset = "share-groups --reset-offsets --group g --topic jobs --to-earliest --execute";
+        check(&cluster, &[(reset, 0, "")]);
+        reject(&cluster, 1, letters);
+        check(&cluster, &[("topics --delete --topic jobs", 0, "")]);
+    }
+    cluster.create_topic("jobs", 1, 1, &[]);
+    check(
+        &cluster,
+        &[
+            ("dlq redrive --group g --all --execute", 2, "may be of another record"),
+            ("get-offsets --topic jobs", 0, "jobs:0:1\n"),
+            ("dlq redrive --group g --all --execute", 2, "Sent back 0 letters, and skipped 1."),
+            ("dlq redrive --group g --dead-letter 0:1 --execute", 0, ""),
+            ("get-offsets --topic jobs", 0, "jobs:0:2\n"),
+        ],
+    );
+}

@@ -24,8 +24,13 @@ pub(super) fn write_metrics(
     let kept = kept.unwrap_or_default();
     let mut lags = page.family(&SHARE_LAG)?;
     for progress in &kept {
-        if let Some(end) = broker.and_then(|(_, groups)| groups.known_end(&progress.partition)) {
-            lags.gauge(&labels(&progress.group, &progress.partition), progress.lag(end))?;
+        if let Some((_, groups)) = broker
+            && let Some(end) = groups.known_end(&progress.partition)
+        {
+            // The stored start offset passes deleted records only with the next fetch.
+            let in_log = end.since(groups.known_start(&progress.partition).unwrap_or_default());
+            let lag = progress.lag(end).min(in_log.max(0));
+            lags.gauge(&labels(&progress.group, &progress.partition), lag)?;
         }
     }
     // Groups without delays and back-off get no further series.

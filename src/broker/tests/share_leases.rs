@@ -97,6 +97,23 @@ async fn end_of_a_session_frees_only_the_leases_that_may_have_reached_nobody() {
 }
 
 #[tokio::test]
+async fn expiry_counts_a_delivery_only_if_the_lease_was_handed_out() {
+    for order in ["none", "key"] {
+        let (queue, mut gateway) = start(order).await;
+        queue.set("share.record.lock.duration.ms", "2000").await;
+        queue.produce(&JOBS[..1]).await;
+        let expired = async || (queue.described().await.in_flight == 0).then_some(());
+        assert_eq!(lease(&mut gateway, 1, 1).await, [(0, 0, 1)]);
+        until("the lock's end", expired).await;
+        assert_eq!(lease(&mut gateway, 2, 1).await, [(0, 0, 1)]);
+        gateway.hand_out().await;
+        until("the lock's end", expired).await;
+        assert_eq!(lease(&mut gateway, 3, 1).await, [(0, 0, 2)]);
+        queue.node.stop().await;
+    }
+}
+
+#[tokio::test]
 async fn fetch_of_no_records_waits_for_some_and_acquires_none() {
     let (queue, mut gateway) = start("none").await;
     gateway.lease = Uuid::from_u128(1);

@@ -3,6 +3,7 @@
 use super::coordinators::coordinates_transactions;
 use super::deleting::delete;
 use super::sleeper_queue::{GROUP, Job, Queue, TOPIC, altering, describing, listed};
+use crate::metrics::Names;
 use ottla_protocol::messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
 };
@@ -426,5 +427,8 @@ async fn lag_leaves_out_deleted_records_although_nobody_fetches() {
     assert_eq!(progress(&queue).await, (0, 5, 0, 0));
     delete(&queue.admin, TOPIC, &[(0, 3)]).await;
     assert_eq!(progress(&queue).await, (0, 2, 0, 0));
+    let page = queue.node.metrics().render(Names::Own);
+    let lag = page.lines().find(|line| line.starts_with("ottla_share_lag_records{")).unwrap();
+    assert!(lag.ends_with("} 2"), "{lag}");
     queue.node.stop().await;
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use crate::dead_letters::letter::{Letter, Origin};
+use crate::dead_letters::sources::is_early;
 use crate::metadata::Metadata;
 
 /// The most records that are remembered: about 5 MB. The letters of one record lie close together.
@@ -15,13 +16,13 @@ const MAX_RECORDS: usize = 200_000;
 pub(super) struct Fingerprint(u64);
 
 impl Fingerprint {
-    /// A topic that was created anew has other records at the same offsets. So the content counts too, and
-    /// whether the letter is older than its source.
+    /// A topic that was created anew has other records at the same offsets. So the content counts too, and the
+    /// letter's age beside its source's: what rules that out for one letter then does so for all equal ones.
     pub fn of(letter: &Letter, origin: &Origin, metadata: &Metadata) -> Fingerprint {
         let (topic, mut hasher) = (&origin.source.topic, DefaultHasher::new());
         let created = metadata.topics.get(topic).and_then(|it| it.id.creation_time());
-        let is_older = created.is_some_and(|created| letter.written_at < created);
-        (&origin.group, topic.as_str(), origin.source.partition.0, origin.offset.0, is_older)
+        let age = created.map(|at| (letter.written_at < at, is_early(letter.written_at, at)));
+        (&origin.group, topic.as_str(), origin.source.partition.0, origin.offset.0, age)
             .hash(&mut hasher);
         if let Some(copy) = letter.content.as_ref().ok().filter(|_| letter.is_copy) {
             (&copy.key, &copy.value).hash(&mut hasher);

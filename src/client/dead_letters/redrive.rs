@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use crate::cluster::Cluster;
 use crate::dead_letters::duplicates::Fingerprint;
 use crate::dead_letters::ledger::Ledger;
-use crate::dead_letters::letter::{Content, Edit, Letter, LetterId, Obstacle};
+use crate::dead_letters::letter::{Content, Edit, Letter, LetterId, Obstacle, Origin};
 use crate::dead_letters::scan::{Extent, Scan};
 use crate::dead_letters::sources::Checked;
 use crate::error::ClientFailure;
@@ -39,6 +39,8 @@ const MAX_RECORD_BYTES: usize = 128 << 20;
 const CODECS: [Compression; 2] = [Compression::Gzip, Compression::Zstd];
 /// Timers are coarse, so a sender may catch up on this much time.
 const SLACK: Duration = Duration::from_millis(20);
+const TRUST: &str = "if that topic was not created again since the dead letter was written, say so with \
+                     --trust-source (over HTTP: trust_source)";
 
 /// How letters are sent back.
 #[derive(Debug, Clone)]
@@ -156,8 +158,16 @@ impl Run<'_> {
             self.finish_round().await?;
         }
         if record.is_some_and(|record| self.scan.sent.has(record)) {
-            self.round.duplicates.extend(self.redrive.executes.then_some(id));
-            self.watcher.skipped(id, &Obstacle::Duplicate);
+            match self.scan.sources.doubt(&source, letter.written_at).await? {
+                Some(why) => self.skip(id, &Obstacle::Refused(format!(
+                    "an equal dead letter comes first, but {why}, so this one may be of another record; \
+                     redrive it by its id, or {TRUST}"
+                ))),
+                None => {
+                    self.round.duplicates.extend(self.redrive.executes.then_some(id));
+                    self.watcher.skipped(id, &Obstacle::Duplicate);
+                }
+            }
             return Ok(());
         }
         self.send(Outgoing { id, record, source, content }).await
@@ -199,9 +209,13 @@ impl Run<'_> {
         });
         if content.is_ok()
             && letter.takes_from_source(edit)
-            && let Some(doubt) = self.scan.sources.doubt(origin, letter.written_at).await?
+            && let Some(why) = self.scan.sources.doubt(&origin.source, letter.written_at).await?
         {
-            return Ok(Err(doubt));
+            let Origin { source, offset, .. } = origin;
+            return Ok(Err(Obstacle::Refused(format!(
+                "it has only headers, and {why}, so the record at offset {offset} of {source} may be \
+                 another; {TRUST}"
+            ))));
         }
         Ok(content.map(|content| (origin.source.clone(), content)))
     }

@@ -152,35 +152,27 @@ impl Sources {
         self.cluster.metadata().topics.get(&source.topic).map_or(TopicId::ZERO, |it| it.id)
     }
 
-    /// Says why the original that was just read must not be sent back unasked. Timestamps can show that a
-    /// record is another, but never that it is the same: a new topic may be filled with old records.
+    /// Says why the source may be another topic than the one in which a letter's record died. Timestamps can show
+    /// that a record is another, but never that it is the same: a new topic may be filled with old records.
     pub async fn doubt(
         &mut self,
-        origin: &Origin,
+        source: &TopicPartition,
         written_at: TimestampMs,
-    ) -> Result<Option<Obstacle>, ClientFailure> {
-        let Origin { source, offset, .. } = origin;
+    ) -> Result<Option<&'static str>, ClientFailure> {
         let id = self.topic_id(source);
-        let early = id.creation_time().filter(|created_at| is_early(written_at, *created_at));
-        let doubt = match self.doubts.get(&(id, early.is_some())).copied() {
-            _ if self.are_trusted => None,
-            _ if id.creation_time().is_none() => {
-                Some("its source does not tell when it was created")
-            }
-            Some(known) => known,
-            None => {
-                let found = doubt_from_timeline(&self.cluster, &source.topic, early).await?;
-                self.doubts.insert((id, early.is_some()), found);
-                found
-            }
+        let created_at = match id.creation_time() {
+            _ if self.are_trusted => return Ok(None),
+            None => return Ok(Some("its source does not tell when it was created")),
+            Some(at) if at > written_at => return Ok(Some("its source was created after it")),
+            Some(at) => at,
         };
-        Ok(doubt.map(|why| {
-            Obstacle::Refused(format!(
-                "it has only headers, and {why}, so the record at offset {offset} of {source} may be \
-                 another; if that topic was not created again since the dead letter was written, say so with \
-                 --trust-source (over HTTP: trust_source)"
-            ))
-        }))
+        let early = is_early(written_at, created_at).then_some(created_at);
+        if let Some(known) = self.doubts.get(&(id, early.is_some())) {
+            return Ok(*known);
+        }
+        let found = doubt_from_timeline(&self.cluster, &source.topic, early).await?;
+        self.doubts.insert((id, early.is_some()), found);
+        Ok(found)
     }
 
     /// Reads an original, and those of the next letters that lie near it: records often die in runs.
@@ -230,7 +222,7 @@ fn is_replaced(written_at: TimestampMs, (topic_id, timestamp): (TopicId, Timesta
 
 /// True if a letter may be older than a topic, even if it seems newer: a broker's clock dates the one, and
 /// a controller's the other.
-fn is_early(written_at: TimestampMs, created_at: TimestampMs) -> bool {
+pub(super) fn is_early(written_at: TimestampMs, created_at: TimestampMs) -> bool {
     written_at.0.saturating_sub(created_at.0) <= NODE_SKEW_MS
 }
 

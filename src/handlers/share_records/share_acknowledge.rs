@@ -64,7 +64,7 @@ impl ShareAcknowledge {
         let lease = lease_holder(request.lease, rights.as_ref(), &session.member);
         let holder = lease.as_deref().unwrap_or(&session.member);
         if request.is_handed_out {
-            session.note_handed_out(holder);
+            self.partitions.note_handed_out(&session.group, holder);
         }
         let acknowledging = Acknowledging {
             partitions: &self.partitions,

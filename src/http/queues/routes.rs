@@ -142,7 +142,7 @@ pub(super) async fn fetch(
         records.push(row);
     }
     drop(fetched);
-    session.hand_over(&user, locks, records.len()).await;
+    locks.hand_over(&user, records.len()).await;
     allowed?;
 
     let fetched = Fetched {

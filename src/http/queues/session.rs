@@ -36,17 +36,32 @@ pub(super) enum Member {
 }
 
 /// The records for one response.
-pub(super) struct Fetched {
+pub(super) struct Fetched<'a> {
     /// With their receipts.
     pub records: Vec<(String, Delivery)>,
     pub lock_duration: Duration,
-    pub locks: Locks,
+    pub locks: Locks<'a>,
 }
 
-/// The locks of fetched records, until [`Session::hand_over`].
-pub(super) enum Locks {
-    Leased(Handover, oneshot::Receiver<()>),
-    Pinned(Vec<pinned::receipts::Receipt>),
+/// The locks of fetched records, until they are handed over.
+pub(super) enum Locks<'a> {
+    Leased(&'a ShareGateway, Handover, oneshot::Receiver<()>),
+    Pinned(&'a Pinned, Vec<pinned::receipts::Receipt>),
+}
+
+impl Locks<'_> {
+    /// Says that the response has the first `count` records, and releases the others.
+    pub async fn hand_over(self, user: &str, count: usize) {
+        match self {
+            Locks::Leased(gateway, mut handover, written) => {
+                handover.truncate(count);
+                gateway.hand_over(handover, written);
+            }
+            Locks::Pinned(pinned, receipts) => {
+                pinned.release_undelivered(user, receipts.get(count..).unwrap_or_default()).await;
+            }
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -133,7 +148,7 @@ impl Session {
         user: &Arc<str>,
         (max_records, wait): (usize, Duration),
         written: oneshot::Receiver<()>,
-    ) -> Result<Fetched, RestError> {
+    ) -> Result<Fetched<'_>, RestError> {
         let deadline = self.now().plus(wait);
         let min_wait = if self.join().await? { FIRST_WAIT } else { MIN_WAIT };
         let wait = deadline.since(self.now()).max(min_wait);
@@ -145,14 +160,15 @@ impl Session {
                 Ok(Fetched {
                     records: records.collect(),
                     lock_duration,
-                    locks: Locks::Leased(handover, written),
+                    locks: Locks::Leased(gateway, handover, written),
                 })
             }
             Member::Pinned(pinned) => {
                 let polled =
                     pinned.consumer.poll(max_records, wait).await.map_err(|it| self.error(it))?;
                 let records = pinned.give_receipts(user, polled, written);
-                let locks = Locks::Pinned(records.iter().map(|(receipt, _)| *receipt).collect());
+                let locks =
+                    Locks::Pinned(pinned, records.iter().map(|(receipt, _)| *receipt).collect());
                 let records = records.into_iter().map(|(it, record)| (it.to_string(), record));
                 Ok(Fetched {
                     records: records.collect(),
@@ -160,20 +176,6 @@ impl Session {
                     locks,
                 })
             }
-        }
-    }
-
-    /// Says that the response has the first `count` records, and releases the others.
-    pub async fn hand_over(&self, user: &str, locks: Locks, count: usize) {
-        match (&self.member, locks) {
-            (Member::Gateway(gateway), Locks::Leased(mut handover, written)) => {
-                handover.truncate(count);
-                gateway.hand_over(handover, written);
-            }
-            (Member::Pinned(pinned), Locks::Pinned(receipts)) => {
-                pinned.release_undelivered(user, receipts.get(count..).unwrap_or_default()).await;
-            }
-            (Member::Gateway(_), Locks::Pinned(_)) | (Member::Pinned(_), Locks::Leased(..)) => {}
         }
     }
 

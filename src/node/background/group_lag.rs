@@ -59,16 +59,16 @@ pub fn share_progress(shares: &ShareCoordinator, image: &Image) -> Vec<ShareProg
     named.collect()
 }
 
-/// Returns the partitions that groups of any kind read, and whose ends this broker does not know itself.
+/// Returns the partitions that groups of any kind read, and whose ends this broker does not know itself. Then
+/// those of them that share groups read.
 fn remote_partitions(
     groups: &GroupCoordinator,
     shares: &ShareCoordinator,
     image: &Image,
-) -> BTreeSet<TopicPartition> {
+) -> (BTreeSet<TopicPartition>, BTreeSet<TopicPartition>) {
     let shared = share_progress(shares, image).into_iter().map(|progress| progress.partition);
-    let mut partitions = groups.remote_partitions();
-    partitions.extend(shared.filter(|partition| groups.local_end(partition).is_none()));
-    partitions
+    let shared = shared.filter(|partition| groups.local_end(partition).is_none()).collect();
+    (&groups.remote_partitions() | &shared, shared)
 }
 
 /// Asks the leaders for log ends.
@@ -138,18 +138,19 @@ impl FarEnds {
             let image = self.metadata.image();
             let job = move || remote_partitions(&groups, &shares, &image);
             let read = offload(&*self.offload, job).await;
-            let places = match read {
+            let (places, shared) = match read {
                 Ok(places) => places,
                 Err(error) => {
                     tracing::warn!(%error, "nobody knows what groups read on other brokers");
                     continue;
                 }
             };
-            let ends = match places.is_empty() {
+            let list = async |partitions: &BTreeSet<_>, point| match partitions.is_empty() {
                 true => BTreeMap::new(),
-                false => self.cluster.log_offsets_now(&places, LogPoint::End, PATIENCE).await,
+                false => self.cluster.log_offsets_now(partitions, point, PATIENCE).await,
             };
-            self.groups.note_remote_ends(&places, ends);
+            self.groups.note_remote_ends(&places, list(&places, LogPoint::End).await);
+            self.groups.note_remote_starts(list(&shared, LogPoint::Start).await);
         }
     }
 }

@@ -97,6 +97,11 @@ impl ShareQueue {
 
     /// The members that hold records, by their first offsets.
     pub fn holders(&self) -> Vec<Holder> {
+        self.holders_by(|member| member)
+    }
+
+    /// The same, with all that have the same `name` added up under it.
+    pub fn holders_by(&self, name: fn(&str) -> &str) -> Vec<Holder> {
         let of_window = self.window.runs.iter().filter_map(|(first, run)| {
             let State::Acquired { member, expires_at } = &run.state else { return None };
             Some((member, *first, run.end.since(*first), run.delivery_count, *expires_at))
@@ -108,8 +113,9 @@ impl ShareQueue {
         for (member, first_offset, records, delivery_count, expires_at) in
             of_window.chain(of_sleepers)
         {
+            let member = name(member);
             let holder = holders.entry(member).or_insert_with(|| Holder {
-                member: Arc::clone(member),
+                member: member.into(),
                 records: 0,
                 first_offset,
                 delivery_count,

@@ -102,7 +102,7 @@ impl Grant {
         }
     }
 
-    /// If this fails, the session is over, and the leader has the records in doubt.
+    /// If this fails, the session is over, and the leader soon frees the records.
     fn send(&self, batches: Batches, flags: AcknowledgeFlags) {
         drop(self.session.acknowledge(batches, AcknowledgeFlags { lease: self.lease.0, ..flags }));
     }

@@ -22,7 +22,7 @@ use ottla_protocol::messages::share_fetch::{ShareFetchRequest, ShareFetchRespons
 use ottla_security::lease::Lease;
 use ottla_types::{ErrorCode, ExponentialBackoff, NodeId, TopicName};
 
-/// The longest wait at a leader. It looks at its records in doubt only when a wait begins or ends.
+/// The longest wait at a leader. It looks at its pending leases only when a wait begins or ends.
 const WAIT: Duration = Duration::from_millis(250);
 /// The pauses between waits that end early and bring nothing.
 const BACKOFF: ExponentialBackoff =

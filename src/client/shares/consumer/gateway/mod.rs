@@ -161,7 +161,7 @@ impl ShareGateway {
     pub async fn close(&self) {
         self.member.end(ClientFailure::Group("the gateway is closed".to_owned()));
         self.leaders.records_came.notify_waiters();
-        // The end of a session would put them in doubt.
+        // After the end of a session, the leader soon frees what was not reported as handed out.
         let _no_grants = timeout(HANDING_OVER, self.leaders.grants.write()).await;
         _ = timeout(CLOSING, self.leaders.finish_sessions()).await;
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
