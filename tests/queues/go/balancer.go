@@ -21,6 +21,7 @@ const balancerConfig = `defaults
   timeout connect 1s
   timeout client 60s
   timeout server 60s
+  option abortonclose
   option redispatch 1
 listen queues
   bind fd@3
