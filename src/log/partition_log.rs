@@ -314,6 +314,7 @@ impl Log {
         let now = shared.clock.wall();
         for segment in &parts.segments {
             segment.note_idle_since(now);
+            segment.recall_writes(&*shared.disk, now);
         }
         let first_unstable = parts.transactions.first_unstable().unwrap_or(Offset(i64::MAX));
         let log = Arc::new_cyclic(|me| Log {

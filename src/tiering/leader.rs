@@ -103,6 +103,7 @@ impl RemoteLeader {
                 Err(error) => return error,
             };
             tokio::time::timeout(pause, self.wake.notified()).await.unwrap_or_default();
+            rounds.has_sealed = false;
         }
     }
 }
@@ -122,13 +123,16 @@ struct Rounds<'a> {
     copier: Copier,
     failures: u32,
     next_sweep: Monotonic,
+    /// True if the active segment was sealed since the last pause. Otherwise a very short local retention would make
+    /// an object of the records that come during each upload.
+    has_sealed: bool,
 }
 
 impl<'a> Rounds<'a> {
     fn new(claim: &'a Claim) -> Self {
         let context = &claim.context;
         let next_sweep = context.parts.clock.monotonic().plus(sweep::pause(context, true));
-        Self { claim, copier: Copier::default(), failures: 0, next_sweep }
+        Self { claim, copier: Copier::default(), failures: 0, next_sweep, has_sealed: false }
     }
 
     /// Does what needs neither the store nor the coordinator.
@@ -172,10 +176,13 @@ impl<'a> Rounds<'a> {
             return Ok(false);
         }
         // While older segments wait, more of them would help nobody.
-        if log.backlog_from(claim.tiered_end()).sealed_segments == 0
-            && let Err(error) = log.roll_if_idle(claim.context.parts.clock.wall()).await
-        {
-            tracing::warn!(partition = %claim.view.name(), %error, "the idle segment cannot be sealed");
+        if !self.has_sealed && log.backlog_from(claim.tiered_end()).sealed_segments == 0 {
+            match log.roll_if_idle(claim.context.parts.clock.wall()).await {
+                Ok(has_sealed) => self.has_sealed = has_sealed,
+                Err(error) => {
+                    tracing::warn!(partition = %claim.view.name(), %error, "the idle segment cannot be sealed");
+                }
+            }
         }
         self.copier.copy_next(claim).await
     }

@@ -327,6 +327,12 @@ impl RemoteReads for RemoteReader {
         async move { _ = reader.wait(|| reader.chunk(offset)).await }.boxed()
     }
 
+    fn note_read_until(&self, offset: Offset) {
+        if let Some(readable) = self.view.segment_at(offset.plus(-1)) {
+            self.cache.note_finished(readable.segment.id, offset);
+        }
+    }
+
     fn discard(&self, offset: Offset) {
         if let Some(readable) = self.view.segment_at(offset) {
             self.cache.discard(&self.source(&readable), offset);

@@ -34,6 +34,8 @@ pub(crate) struct Filled {
     pub(super) base_offset: Offset,
     pub(super) size_bytes: u64,
     pub(super) first_timestamp: Option<TimestampMs>,
+    /// None until it has a batch.
+    pub(super) first_write: Option<TimestampMs>,
 }
 
 impl Filled {
@@ -42,6 +44,7 @@ impl Filled {
             base_offset: active.base_offset(),
             size_bytes: active.size_bytes(),
             first_timestamp: active.first_timestamp(),
+            first_write: Some(active.writes().0).filter(|it| it.0 >= 0 && active.size_bytes() > 0),
         }
     }
 

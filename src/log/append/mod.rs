@@ -240,6 +240,7 @@ impl Log {
         now: TimestampMs,
     ) {
         let (mut latest, mut end) = (self.epochs.read().latest(), self.log_end_offset());
+        segment.note_write(now);
         for (header, bytes) in batches {
             let continues = |it: EpochStart| {
                 it.epoch == header.partition_leader_epoch && it.start_offset < header.base_offset

@@ -27,15 +27,17 @@ impl Log {
         config: &TopicConfig,
         extent: &Extent,
     ) -> bool {
-        let Filled { base_offset, size_bytes, first_timestamp } = *filled;
+        let Filled { base_offset, size_bytes, first_timestamp, first_write } = *filled;
         if size_bytes == 0 {
             return false;
         }
-        // Use the records' own time, so that every replica rolls alike, or the clock if the
-        // segment's first batch has no timestamp.
+        let since = |time: TimestampMs| self.shared.clock.wall().0.saturating_sub(time.0);
         let age_ms = match first_timestamp {
+            // Each segment becomes an object, so no producer may decide how many there are.
+            _ if is_uploaded(config) => first_write.map_or(0, since),
+            // The records' own time, so that every replica rolls alike.
             Some(first) => extent.max_timestamp.0.saturating_sub(first.0),
-            None => self.shared.clock.wall().0.saturating_sub(writer.active_since.0),
+            None => since(writer.active_since),
         };
         let limit = config.segment_ms.saturating_sub(self.jitter(config, base_offset));
         size_bytes + extent.size_bytes > config.segment_bytes
@@ -58,10 +60,10 @@ impl Log {
         Duration::from_millis(mix(number) % bound)
     }
 
-    /// Seals the active segment of a tiered log if it is past local retention or `segment.ms`, although nothing is being
-    /// appended: only sealed segments are uploaded. Returns true if it did.
+    /// Seals the active segment of a tiered log if it was last written before the local retention, or first before
+    /// `segment.ms`: only sealed segments are uploaded. Returns true if it did.
     pub async fn roll_if_idle(self: &Arc<Self>, now: TimestampMs) -> Result<bool, StorageError> {
-        if !self.is_overdue(&self.writer.lock(), now) {
+        if !self.is_overdue(now) {
             return Ok(false);
         }
         let log = Arc::clone(self);
@@ -72,25 +74,27 @@ impl Log {
     pub fn roll_if_idle_blocking(&self, now: TimestampMs) -> Result<bool, StorageError> {
         let mut writer = self.writer.lock();
         self.check_open()?;
-        let is_overdue = self.is_overdue(&writer, now);
+        let is_overdue = self.is_overdue(now);
         if is_overdue {
             self.roll_at_end(&mut writer)?;
         }
         Ok(is_overdue)
     }
 
-    fn is_overdue(&self, writer: &Writer, now: TimestampMs) -> bool {
+    fn is_overdue(&self, now: TimestampMs) -> bool {
         let (config, active) = (self.config.load(), self.active());
-        let remote = &config.remote;
-        if !remote.is_enabled || remote.copy_disabled || active.size_bytes() == 0 {
+        if !is_uploaded(&config) || active.size_bytes() == 0 {
             return false;
         }
-        let oldest = active.first_timestamp().unwrap_or(writer.active_since);
-        let newest = Some(active.max_timestamp()).filter(|it| it.0 >= 0).unwrap_or(oldest);
+        let (remote, (first, last)) = (&config.remote, active.writes());
+        // In either direction: the clock may have been far ahead.
+        let is_beyond = |time: TimestampMs, limit: Duration| {
+            u128::from(now.0.abs_diff(time.0)) > limit.as_millis()
+        };
         let jitter = self.jitter(&config, active.base_offset());
         let is_too_large = |limit: u64| limit == 0 || active.size_bytes() > limit.max(LEAST_SEALED);
-        is_older(oldest, config.segment_ms.saturating_sub(jitter), now)
-            || remote.local_retention_ms.is_some_and(|limit| is_older(newest, limit, now))
+        is_beyond(first, config.segment_ms.saturating_sub(jitter))
+            || remote.local_retention_ms.is_some_and(|limit| is_beyond(last, limit))
             || remote.local_retention_bytes.is_some_and(is_too_large)
     }
 
@@ -126,6 +130,10 @@ impl Log {
         writer.active_since = now;
         Ok(fresh)
     }
+}
+
+fn is_uploaded(config: &TopicConfig) -> bool {
+    config.remote.is_enabled && !config.remote.copy_disabled
 }
 
 /// True if `timestamp` is a time, and lies more than `limit` before `now`.

@@ -146,7 +146,9 @@ impl Log {
             return Ok(slice);
         }
         let read = |first| self.read_at(mode, from, first, max_bytes, at_least_one, cuts);
-        Ok(self.at_first_batch(mode, from..limit, cuts, read)?.unwrap_or(nothing))
+        let slice = self.at_first_batch(mode, from..limit, cuts, read)?.unwrap_or(nothing);
+        self.note_read(from..slice.next_offset);
+        Ok(slice)
     }
 
     /// Reads from the batch `first` on, for a reader that wants the offset `from`.

@@ -84,7 +84,8 @@ impl Log {
             return Ok(None);
         }
         let find = |first| self.find_at(mode, from, first, max_bytes, at_least_one, cuts);
-        self.at_first_batch(mode, from..limit, cuts, find)
+        let found = self.at_first_batch(mode, from..limit, cuts, find)?;
+        Ok(found.inspect(|found| self.note_read(from..found.next_offset)))
     }
 
     fn find_at(

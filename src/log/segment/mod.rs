@@ -108,6 +108,9 @@ pub struct Segment {
     /// Time since which nothing was written, as far as is known; -1 while the segment is written
     /// to.
     idle_since: AtomicI64,
+    /// See [`Segment::writes`].
+    first_write: AtomicI64,
+    last_write: AtomicI64,
     /// The time of its file when it was taken over from Kafka; -1 otherwise.
     modified: AtomicI64,
     /// True if room was reserved behind its end.
@@ -165,6 +168,8 @@ impl Segment {
             is_suspect: AtomicBool::new(false),
             first_timestamp: AtomicI64::new(TimestampMs::NONE.0),
             idle_since: AtomicI64::new(TimestampMs::NONE.0),
+            first_write: AtomicI64::new(TimestampMs::NONE.0),
+            last_write: AtomicI64::new(TimestampMs::NONE.0),
             modified: AtomicI64::new(TimestampMs::NONE.0),
             is_allocated: AtomicBool::new(false),
             is_sealed: AtomicBool::new(false),
@@ -250,6 +255,34 @@ impl Segment {
     /// Notes that nothing has been written to the segment since `now`.
     pub fn note_idle_since(&self, now: TimestampMs) {
         self.idle_since.store(now.0, Ordering::Release);
+    }
+
+    /// When it got its first and its last batch, by this broker's clock. Tiering goes by these: a producer chooses
+    /// its timestamps. They are -1 if it was not written by appends.
+    pub(crate) fn writes(&self) -> (TimestampMs, TimestampMs) {
+        let load = |time: &AtomicI64| TimestampMs(time.load(Ordering::Relaxed));
+        (load(&self.first_write), load(&self.last_write))
+    }
+
+    /// Called before batches are published.
+    pub(crate) fn note_write(&self, now: TimestampMs) {
+        if self.size_bytes() == 0 {
+            self.first_write.store(now.0, Ordering::Relaxed);
+        }
+        self.last_write.store(now.0, Ordering::Relaxed);
+    }
+
+    /// Estimates [`Segment::writes`] for a segment that was just opened. Its records' timestamps stand for them,
+    /// unless they cannot.
+    pub(crate) fn recall_writes(&self, disk: &dyn Disk, now: TimestampMs) {
+        let is_past = |time: &TimestampMs| (0..=now.0).contains(&time.0);
+        let of_file = || disk.modified(&self.path).ok().flatten().filter(is_past);
+        if self.size_bytes() > 0 {
+            let last = Some(self.max_timestamp()).filter(is_past).or_else(of_file).unwrap_or(now);
+            let first = self.first_timestamp().map_or(last, |first| first.min(last));
+            self.first_write.store(first.0, Ordering::Relaxed);
+            self.last_write.store(last.0, Ordering::Relaxed);
+        }
     }
 
     /// Reserves room for `size_bytes` on the device. It is no error if the file system cannot do

@@ -674,6 +674,39 @@ fn idle_segment_is_sealed_once_it_is_due_for_remote_storage() {
     }
 }
 
+/// Appends one record with this timestamp.
+fn append_dated(log: &Log, timestamp: i64) {
+    let mut builder = BatchBuilder::new(Offset::ZERO);
+    builder.push(TimestampMs(timestamp), None, Some(b"v"), &[]).unwrap();
+    log.append_as_leader(builder.build().unwrap(), LeaderEpoch(0), AppendOrigin::Client).unwrap();
+    log.set_high_watermark(log.log_end_offset());
+}
+
+#[test]
+fn old_timestamps_seal_no_tiered_segment() {
+    let (world, config) = (World::new(), TopicConfig { segment_ms: 2 * HOUR, ..tiered() });
+    let directory = world.open();
+    let log = directory.create(&orders(), TOPIC_ID, config).unwrap();
+    for day in 0..3 {
+        append_dated(&log, day * 86_400_000);
+        assert!(!log.roll_if_idle_blocking(START).unwrap(), "day {day}");
+    }
+    assert_eq!(log.active().base_offset(), Offset::ZERO);
+    world.clock.advance(3 * HOUR);
+    append_dated(&log, 0);
+    assert_eq!(log.active().base_offset(), Offset(3), "segment.ms goes by the clock");
+}
+
+#[test]
+fn future_timestamps_keep_no_tiered_segment_on_the_disk() {
+    let config = TopicConfig { timestamp_after_max: None, ..tiered() };
+    let directory = World::new().open();
+    let log = directory.create(&orders(), TOPIC_ID, config).unwrap();
+    append_dated(&log, START.0 + 365 * 86_400_000);
+    assert!(log.roll_if_idle_blocking(LATER).unwrap());
+    assert_eq!(offload(&log, 1), 1);
+}
+
 #[test]
 fn backlog_counts_the_local_bytes_from_an_offset_on() {
     let (_directory, log) = half_remote(&World::new());

@@ -22,6 +22,15 @@ impl Log {
         Ok(chunk)
     }
 
+    /// Lets the cache know when a read of `offsets` has finished its chunk.
+    pub(crate) fn note_read(&self, offsets: Range<Offset>) {
+        if offsets.start < self.local_log_start_offset()
+            && let Some(reads) = self.remote_reads()
+        {
+            reads.note_read_until(offsets.end);
+        }
+    }
+
     /// Turns the failure to read a chunk's file into [`ReadError::Remote`]: it says nothing about this log's own files.
     pub(crate) fn blame_chunk(&self, offset: Offset, error: ReadError) -> ReadError {
         if let Some(reads) = self.remote_reads() {

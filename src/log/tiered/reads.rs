@@ -31,6 +31,9 @@ pub trait RemoteReads: Send + Sync + Debug {
     /// Returns when [`RemoteReads::chunk`] would not say [`ReadError::Loading`].
     fn loaded(&self, offset: Offset) -> BoxFuture<'static, ()>;
 
+    /// Reports that a reader has been given the records before `offset`.
+    fn note_read_until(&self, _offset: Offset) {}
+
     /// Reports that the file of the chunk that holds `offset` could not be read, so that it is loaded again.
     fn discard(&self, _offset: Offset) {}
 

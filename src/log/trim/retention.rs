@@ -15,6 +15,8 @@ use ottla_types::{Offset, TimestampMs};
 /// What retention keeps of the local segments.
 struct Limits {
     age: Option<Duration>,
+    /// True if the age also counts from a segment's last write, so that no timestamp keeps it.
+    is_aged_by_writes: bool,
     size_bytes: Option<u64>,
     /// No record from this offset on is removed.
     until: Offset,
@@ -50,6 +52,7 @@ impl Log {
             let is_own = self.mirrored() != Some(Mirrored::All);
             let limits = Limits {
                 age: config.deleted_after().filter(|_| is_own),
+                is_aged_by_writes: false,
                 size_bytes: config.retention_bytes.filter(|_| config.cleanup_delete && is_own),
                 until: self.high_watermark(),
             };
@@ -85,7 +88,12 @@ impl Log {
     pub(super) fn unexpired_start(&self) -> Offset {
         let (segments, local) = (self.segments.load_full(), self.local_log_start_offset());
         let age = self.config().deleted_after();
-        let limits = Limits { age, size_bytes: None, until: self.log_end_offset() };
+        let limits = Limits {
+            age,
+            is_aged_by_writes: false,
+            size_bytes: None,
+            until: self.log_end_offset(),
+        };
         let now = self.shared.clock.expiry_time();
         let expired = now.map_or(0, |now| self.count_deletable(&segments, &limits, now));
         segments[..expired].last().map_or(local, |last| last.next_offset().max(local))
@@ -107,6 +115,7 @@ impl Log {
         let (config, local) = (self.config(), self.local_log_start_offset());
         Limits {
             age: config.remote.local_retention_ms,
+            is_aged_by_writes: true,
             size_bytes: config.remote.local_retention_bytes,
             until: remote_end.unwrap_or(local).min(self.high_watermark()).max(local),
         }
@@ -164,7 +173,8 @@ impl Log {
             limits.size_bytes.map_or(0, |limit| self.size_bytes().saturating_sub(limit));
         let too_old = |segment: &Segment, is_active: bool| {
             let newest = if is_active { segment.max_timestamp() } else { segment.newest() };
-            limits.age.is_some_and(|limit| is_older(newest, limit, now))
+            let is_past = |time| limits.age.is_some_and(|limit| is_older(time, limit, now));
+            is_past(newest) || (limits.is_aged_by_writes && is_past(segment.writes().1))
         };
         let mut deletable = 0;
         for (index, segment) in segments.iter().enumerate() {

@@ -108,6 +108,11 @@ impl ChunkCache {
         self.with_slots(|slots, _| slots.pass(id, end))
     }
 
+    /// Notes that a reader has been given the last records of the chunk that ends at `end`, if there is one.
+    pub(super) fn note_finished(&self, id: RemoteSegmentId, end: Offset) {
+        self.with_slots(|slots, _| slots.note_finished(id, end));
+    }
+
     /// Drops the chunk with `offset`, whose file cannot be read.
     pub(super) fn discard(&self, source: &ObjectSource, offset: Offset) {
         let reason = format!("a file of the cache in {} cannot be read", self.folder.display());

@@ -18,8 +18,10 @@ use ottla_types::{Monotonic, Offset, TopicIdPartition};
 
 /// A chunk is protected for so long after each read.
 pub(super) const IN_USE: Duration = Duration::from_secs(5);
-/// The longest protection, from the load on. Clients give up a request after this time, so it also ends the claims of a load
-/// that nobody has requested again, and of a response that is not read.
+/// The longest protection of a chunk that a consumer reads through, from the load on.
+pub(super) const LONGEST_READ: Duration = Duration::from_secs(5 * 60);
+/// The longest protection of any other, and the longest pause of that consumer. Clients give up a request after this time, so it also
+/// ends the claims of a load that nobody has requested again, and of a response that is not read.
 pub(super) const LONGEST_TURN: Duration = Duration::from_secs(30);
 /// No chunk stays longer: its records may have been deleted, or its file damaged.
 pub(super) const LONGEST_KEPT: Duration = Duration::from_secs(15 * 60);
@@ -117,16 +119,47 @@ struct CachedChunk {
     weight: u64,
     used_at: Monotonic,
     protected_until: Monotonic,
+    consumer: Consumer,
+}
+
+/// The first reader that has come in at a chunk's start.
+#[derive(Clone, Copy)]
+enum Consumer {
+    None,
+    /// Where and when its last read began.
+    Reading(Offset, Monotonic),
+    Finished,
 }
 
 impl CachedChunk {
+    fn note_read(&mut self, offset: Offset, now: Monotonic) {
+        self.used_at = now;
+        self.protected_until = now.plus(IN_USE).min(self.hit.loaded_at.plus(LONGEST_TURN));
+        let goes_on = match self.consumer {
+            Consumer::None => offset == self.hit.offsets.start,
+            Consumer::Reading(before, _) => offset > before,
+            Consumer::Finished => false,
+        };
+        if goes_on {
+            self.consumer = Consumer::Reading(offset, now);
+        }
+    }
+
+    /// True if its consumer is likely to come back. It fetches a part at a time, and may work on that for long.
+    fn is_being_consumed(&self, now: Monotonic) -> bool {
+        matches!(self.consumer, Consumer::Reading(_, at) if now.since(at) < LONGEST_TURN)
+            && now.since(self.hit.loaded_at) < LONGEST_READ
+    }
+
     /// True if a reader or an unsent response has it.
     fn is_held(&self) -> bool {
         Arc::strong_count(&self.hit.segment) > 1
     }
 
     fn may_go(&self, now: Monotonic) -> bool {
-        now >= self.protected_until && (!self.is_held() || now.since(self.used_at) >= LONGEST_TURN)
+        now >= self.protected_until
+            && !self.is_being_consumed(now)
+            && (!self.is_held() || now.since(self.used_at) >= LONGEST_TURN)
     }
 }
 
@@ -209,8 +242,7 @@ impl Slots {
         now: Monotonic,
     ) -> Result<Hit, Miss> {
         if let Some(cached) = self.cached(source.segment.id, offset) {
-            cached.used_at = now;
-            cached.protected_until = now.plus(IN_USE).min(cached.hit.loaded_at.plus(LONGEST_TURN));
+            cached.note_read(offset, now);
             return Ok(cached.hit.clone());
         }
         let footer = self.footer(source, Urgency::Now, now)?;
@@ -238,9 +270,15 @@ impl Slots {
     /// Ends the protection of the chunk that ends at `end`. Returns true if the cache has it.
     pub fn pass(&mut self, id: RemoteSegmentId, end: Offset) -> bool {
         let Some(cached) = self.chunks.get_mut(&(id, Some(end))) else { return false };
-        cached.protected_until = Monotonic::default();
+        (cached.protected_until, cached.consumer) = (Monotonic::default(), Consumer::None);
         self.has_news |= !self.loads.is_empty();
         true
+    }
+
+    pub fn note_finished(&mut self, id: RemoteSegmentId, end: Offset) {
+        if let Some(cached) = self.chunks.get_mut(&(id, Some(end))) {
+            cached.consumer = Consumer::Finished;
+        }
     }
 
     /// Drops the chunk with `offset`, as its file cannot be read. That counts as a failed load: a broken disk must not cause a
@@ -366,7 +404,16 @@ impl Slots {
             Outcome::Chunk(hit) => {
                 self.weight += weight;
                 let protected_until = now.plus(LONGEST_TURN);
-                self.chunks.insert(key, CachedChunk { hit, weight, used_at: now, protected_until });
+                self.chunks.insert(
+                    key,
+                    CachedChunk {
+                        hit,
+                        weight,
+                        used_at: now,
+                        protected_until,
+                        consumer: Consumer::None,
+                    },
+                );
             }
             Outcome::Failed(error) => {
                 self.must_shrink |= matches!(error, LoadError::Local(_));

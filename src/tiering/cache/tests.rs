@@ -208,6 +208,25 @@ async fn more_slow_readers_than_room_take_turns_and_nothing_is_loaded_twice() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn consumers_that_work_for_long_between_fetches_keep_their_chunks() {
+    let bench = Bench::plain(4, 2);
+    futures::future::join_all((0..4).map(|object| bench.consume(object, 4 * IN_USE))).await;
+    // A reader at the end of its object may have the next one read ahead.
+    assert!(bench.gets() <= 4 * (CHUNKS as u64 + 2), "{}", bench.gets());
+}
+
+#[tokio::test(start_paused = true)]
+async fn chunk_that_was_read_to_its_end_goes_soon_although_its_reader_never_returns() {
+    let bench = Bench::plain(2, 1);
+    for offset in 0..BATCHES {
+        bench.read(offset).await.unwrap();
+    }
+    let began = Instant::now();
+    bench.read(CHUNKS * BATCHES).await.unwrap();
+    assert_eq!(began.elapsed().as_secs(), IN_USE.as_secs());
+}
+
+#[tokio::test(start_paused = true)]
 async fn reader_never_waits_for_the_room_of_a_chunk_that_it_has_passed() {
     let bench = Bench::plain(2, 1);
     let began = Instant::now();
