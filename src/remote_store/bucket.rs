@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::paging::{below, join};
+use super::progress::unless_stalled;
 use super::settings::StoreUrl;
 use super::store::{Listing, ObjectStore, StoreError, StoreFuture};
 use ottla_types::Random;
@@ -17,7 +18,8 @@ use ottla_types::remote::ObjectKey;
 
 /// The longest pauses before the second attempt and the later ones. They are short: callers come back with pauses of their own.
 const PAUSES_MS: [u64; 3] = [100, 400, 1600];
-/// An attempt may take this long, and a second more for each `SLOWEST_BYTES_PER_SECOND` that it carries.
+/// An attempt may seem to stand still for this long, and a second more for each `SLOWEST_BYTES_PER_SECOND` that it carries:
+/// buffers hide its progress.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const SLOWEST_BYTES_PER_SECOND: u64 = 256 << 10;
 /// Some stores copy the parts when an upload is completed.
@@ -84,7 +86,7 @@ impl Bucket {
 
     /// Makes a folder a store. Not for one that should have objects already: it may be a mount that is missing.
     pub async fn prepare(&self) -> Result<(), StoreError> {
-        within(TIMEOUT, self.store.prepare()).await
+        unless_stalled(TIMEOUT, self.store.prepare()).await
     }
 
     /// Finds out with one request whether the store is there and accepts the keys. `Unavailable` says neither.
@@ -251,7 +253,7 @@ impl Bucket {
         request: StoreFuture<T>,
     ) -> Result<T, StoreError> {
         *counter(&mut self.counts.lock()) += 1;
-        let outcome = within(timeout, request).await;
+        let outcome = unless_stalled(timeout, request).await;
         if !matches!(outcome, Ok(_) | Err(StoreError::NotFound)) {
             self.counts.lock().failed += 1;
         }
@@ -261,9 +263,4 @@ impl Bucket {
 
 fn timeout_for(size_bytes: u64, bytes_per_second: u64) -> Duration {
     TIMEOUT + Duration::from_secs(size_bytes / bytes_per_second)
-}
-
-async fn within<T>(timeout: Duration, request: StoreFuture<T>) -> Result<T, StoreError> {
-    let late = |_| StoreError::Unavailable(format!("nothing came within {} s", timeout.as_secs()));
-    tokio::time::timeout(timeout, request).await.map_err(late)?
 }

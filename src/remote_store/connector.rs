@@ -4,13 +4,15 @@
 
 use std::error::Error;
 use std::io;
-use std::sync::{Arc, OnceLock};
+use std::pin::Pin;
+use std::sync::{Arc, Once, OnceLock};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use http_body_util::BodyExt;
-use hyper::body::{Body, Incoming};
+use hyper::body::{Body, Frame, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{CONTENT_LENGTH, HOST, HeaderValue, RANGE, USER_AGENT};
 use hyper::{Method, Response, Uri};
@@ -22,6 +24,7 @@ use object_store::client::{
 };
 use parking_lot::Mutex;
 
+use super::progress::{PIECE_BYTES, Progress};
 use super::s3_errors;
 use super::store::StoreError;
 use super::threads::OwnedTask;
@@ -35,6 +38,9 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 const MOST_IDLE: usize = 32;
 /// The most that a response may have beyond the range that was requested. A page of a listing is far smaller.
 const MOST_OTHER_BYTES: u64 = 4 << 20;
+/// Brokers delete no versions: whoever has turned them on wants deletions to be reversible.
+const VERSIONING: &str = "the bucket has versioning, so deleted objects still take space: give it a lifecycle rule \
+                          that expires noncurrent versions and delete markers";
 
 /// Its clones share their connections.
 #[derive(Debug, Clone)]
@@ -45,6 +51,7 @@ struct Pool {
     /// The machine's authorities are loaded when they are first needed: a machine that uses no TLS may have none.
     tls: OnceLock<ClientTls>,
     idle: Mutex<Idle>,
+    versioning_warning: Once,
 }
 
 #[derive(Debug, Default)]
@@ -63,15 +70,47 @@ struct Server {
 #[derive(Debug)]
 struct Connection {
     server: Server,
-    sender: SendRequest<HttpRequestBody>,
+    sender: SendRequest<WatchedBody>,
     _carrying: OwnedTask<()>,
+}
+
+/// Gives a request's body to hyper in pieces. That takes the next once it has room, which shows the progress.
+#[derive(Debug)]
+struct WatchedBody {
+    body: HttpRequestBody,
+    rest: Bytes,
+    progress: Progress,
+}
+
+impl Body for WatchedBody {
+    type Data = Bytes;
+    type Error = HttpError;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, HttpError>>> {
+        if self.rest.is_empty() {
+            match ready!(Pin::new(&mut self.body).poll_frame(context)) {
+                Some(Ok(frame)) => self.rest = frame.into_data().unwrap_or_default(),
+                end => return Poll::Ready(end),
+            }
+        }
+        let length = self.rest.len().min(PIECE_BYTES);
+        self.progress.add(length);
+        Poll::Ready(Some(Ok(Frame::data(self.rest.split_to(length)))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.rest.is_empty() && self.body.is_end_stream()
+    }
 }
 
 impl Connector {
     /// Without `tls` the machine's authorities are trusted.
     pub fn new(tls: Option<ClientTls>) -> Self {
         let tls = tls.map_or_else(OnceLock::new, OnceLock::from);
-        Self(Arc::new(Pool { tls, idle: Mutex::default() }))
+        Self(Arc::new(Pool { tls, idle: Mutex::default(), versioning_warning: Once::new() }))
     }
 
     async fn exchange(&self, mut request: HttpRequest) -> Result<HttpResponse, StoreError> {
@@ -82,11 +121,16 @@ impl Connector {
             Some(connection) => connection,
             None => self.open(&server).await?,
         };
-        let response = connection.sender.send_request(request).await;
+        let watched =
+            |body| WatchedBody { body, rest: Bytes::new(), progress: Progress::current() };
+        let response = connection.sender.send_request(request.map(watched)).await;
         let (head, body) = response.map_err(|error| unavailable(&server, &error))?.into_parts();
         let body = read_body(&server, body, most_bytes).await?;
         self.keep(connection);
         if head.status.is_success() {
+            if head.headers.get("x-amz-delete-marker").is_some_and(|it| it == "true") {
+                self.0.versioning_warning.call_once(|| tracing::warn!("{VERSIONING}"));
+            }
             return Ok(Response::from_parts(head, body.into()));
         }
         let region = head.headers.get("x-amz-bucket-region").and_then(|it| it.to_str().ok());
@@ -213,7 +257,7 @@ async fn read_body(server: &Server, mut body: Incoming, most: u64) -> Result<Byt
         || StoreError::Refused(format!("{} sends far more than was requested", server.address));
     let announced = Some(body.size_hint().lower()).filter(|announced| *announced <= most);
     let announced = announced.and_then(|it| usize::try_from(it).ok()).ok_or_else(too_long)?;
-    let mut bytes = Vec::with_capacity(announced);
+    let (mut bytes, progress) = (Vec::with_capacity(announced), Progress::current());
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| unavailable(server, &error))?;
         let data = frame.into_data().unwrap_or_default();
@@ -221,6 +265,7 @@ async fn read_body(server: &Server, mut body: Incoming, most: u64) -> Result<Byt
             return Err(too_long());
         }
         bytes.extend_from_slice(&data);
+        progress.add(data.len());
     }
     Ok(bytes.into())
 }

@@ -15,6 +15,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::paging::{Entry, page_of};
+use super::progress::{PIECE_BYTES, Progress};
 use super::store::{Listing, ObjectStore, StoreError, StoreFuture};
 use super::threads::StoreThreads;
 use ottla_storage::{Disk, FileDisk, OpenMode};
@@ -146,7 +147,13 @@ impl ObjectStore for FolderStore {
                 return Err(invalid(format!("the object has only {size_bytes} bytes")));
             }
             let length = usize::try_from(range.end.saturating_sub(range.start));
-            Ok(file.read_vec_at(length.map_err(io::Error::other)?, range.start)?.into())
+            let (mut bytes, progress) =
+                (vec![0; length.map_err(io::Error::other)?], Progress::current());
+            for (piece, position) in bytes.chunks_mut(PIECE_BYTES).zip(range.step_by(PIECE_BYTES)) {
+                file.read_exact_at(piece, position)?;
+                progress.add(piece.len());
+            }
+            Ok(bytes.into())
         })
     }
 

@@ -2,6 +2,7 @@
 //!
 //! - `store`: the seam [`ObjectStore`], and its errors
 //! - `bucket`: [`Bucket`], what brokers use: timeouts, retries and counts. Read this first
+//! - `progress`: gives up a request that stands still
 //! - `settings`: where the store is; `opening`: from the settings to a store
 //! - `s3`: S3 and what speaks it; `s3_settings`: its endpoint and the source of its keys; `credentials_file`: keys in a file;
 //!   `connector`: HTTP for it; `s3_errors`: what its errors mean
@@ -18,6 +19,7 @@ mod memory;
 mod memory_content;
 mod opening;
 mod paging;
+mod progress;
 mod s3;
 mod s3_errors;
 mod s3_settings;

@@ -3,9 +3,10 @@
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
-use object_store::aws::AmazonS3;
+use object_store::aws::{AmazonS3, Checksum};
 use object_store::list::{PaginatedListOptions, PaginatedListStore};
 use object_store::multipart::{MultipartStore, PartId};
 use object_store::path::Path;
@@ -20,6 +21,10 @@ use super::threads::StoreThreads;
 
 pub(super) struct S3Store {
     client: AmazonS3,
+    /// The same with checksums in uploads. Object Lock needs them, and some stores refuse them.
+    summing_client: AmazonS3,
+    /// True once the store has asked for them.
+    needs_checksums: Arc<AtomicBool>,
     prefix: String,
     key_source: Arc<str>,
     threads: StoreThreads,
@@ -33,8 +38,19 @@ impl S3Store {
         environment: Environment<'_>,
         threads: StoreThreads,
     ) -> Result<Self, String> {
-        let (client, key_source) = s3_settings::client(bucket, settings, environment)?;
-        Ok(Self { client, prefix: prefix.to_owned(), key_source: key_source.into(), threads })
+        let (builder, key_source) = s3_settings::builder(bucket, settings, environment)?;
+        let client = builder.clone().build().map_err(|error| error.to_string())?;
+        let summing = builder
+            .with_credentials(Arc::clone(client.credentials()))
+            .with_checksum_algorithm(Checksum::SHA256);
+        Ok(Self {
+            client,
+            summing_client: summing.build().map_err(|error| error.to_string())?,
+            needs_checksums: Arc::default(),
+            prefix: prefix.to_owned(),
+            key_source: key_source.into(),
+            threads,
+        })
     }
 
     /// Sends a request about `key` from the store's threads.
@@ -43,14 +59,24 @@ impl S3Store {
         key: &str,
         request: impl FnOnce(AmazonS3, Path) -> F + Send + 'static,
     ) -> StoreFuture<T> {
-        let (client, key_source) = (self.client.clone(), Arc::clone(&self.key_source));
+        let (needs_checksums, key_source) =
+            (Arc::clone(&self.needs_checksums), Arc::clone(&self.key_source));
+        let has_checksums = needs_checksums.load(Ordering::Relaxed);
+        let client = if has_checksums { &self.summing_client } else { &self.client }.clone();
         let path = Path::parse(join(&self.prefix, key));
         self.threads.run(async move {
             let path = path.map_err(|error| StoreError::Refused(error.to_string()))?;
             // Apart from the request, or a role that is not found would look like an object that is not.
             let keys = client.credentials().get_credential().await;
             keys.map_err(|error| without_keys(&key_source, &error))?;
-            request(client, path).await.map_err(|error| of_library(&error))
+            request(client, path).await.map_err(|error| match of_library(&error) {
+                // This upload was begun without, so it cannot go on.
+                StoreError::Refused(text) if !has_checksums && demands_checksum(&text) => {
+                    needs_checksums.store(true, Ordering::Relaxed);
+                    StoreError::Refused(format!("{text} (the next uploads have checksums)"))
+                }
+                error => error,
+            })
         })
     }
 }
@@ -140,6 +166,11 @@ impl ObjectStore for S3Store {
             Ok(below(&prefix, listing))
         })
     }
+}
+
+/// AWS and MinIO both name this header.
+fn demands_checksum(refusal: &str) -> bool {
+    refusal.to_ascii_lowercase().contains("content-md5")
 }
 
 fn is_beyond_the_end(error: &object_store::Error) -> bool {

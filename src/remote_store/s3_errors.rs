@@ -29,7 +29,8 @@ pub(super) fn of_response(status: StatusCode, body: &str, region: Option<&str>) 
         (404, None) => StoreError::NoBucket(format!("{text}, and not in the words of S3")),
         (409, _) => StoreError::Conflict(text),
         (501 | 507, _) => StoreError::Refused(text),
-        (408 | 429 | 500.., _) | (_, Some("RequestTimeout" | "SlowDown" | "Throttling")) => {
+        // AWS redirects for a while after a bucket was created.
+        (307 | 408 | 429 | 500.., _) | (_, Some("RequestTimeout" | "SlowDown" | "Throttling")) => {
             StoreError::Unavailable(text)
         }
         _ => StoreError::Refused(text),

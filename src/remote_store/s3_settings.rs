@@ -1,11 +1,11 @@
 //! Makes the library's S3 client from the settings and from AWS's environment variables. A setting wins over a variable.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use hyper::Uri;
 use object_store::RetryConfig;
-use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 
 use super::connector::Connector;
 use super::credentials_file::{CredentialsFile, header_value};
@@ -26,7 +26,6 @@ const PASSED_ON: &[&str] = &[
     "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
     "AWS_CONTAINER_CREDENTIALS_FULL_URI",
     "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
-    "AWS_ENDPOINT_URL_STS",
     "AWS_ROLE_ARN",
     "AWS_ROLE_SESSION_NAME",
     "AWS_SECRET_ACCESS_KEY",
@@ -37,12 +36,12 @@ const PASSED_ON: &[&str] = &[
     "AWS_WEB_IDENTITY_TOKEN_FILE",
 ];
 
-/// Returns the client, and the source of its keys in words.
-pub(super) fn client(
+/// Returns the client's builder, and the source of its keys in words.
+pub(super) fn builder(
     bucket: &str,
     settings: &StoreSettings,
     environment: Environment<'_>,
-) -> Result<(AmazonS3, String), String> {
+) -> Result<(AmazonS3Builder, String), String> {
     let mut builder = AmazonS3Builder::new()
         .with_bucket_name(bucket)
         .with_http_connector(Connector::new(own_authorities(settings, environment)?))
@@ -59,12 +58,55 @@ pub(super) fn client(
     let region = region.or_else(|| environment("AWS_DEFAULT_REGION"));
     let region = region.unwrap_or_else(|| "us-east-1".into());
     let (endpoint, is_path_style) = endpoint(bucket, &region, settings, environment)?;
-    let builder = builder
+    let builder = with_encryption(builder, environment)?
+        .with_config(AmazonS3ConfigKey::StsEndpoint, sts_endpoint(&region, environment)?)
         .with_region(region)
         .with_endpoint(endpoint)
         .with_virtual_hosted_style_request(!is_path_style);
-    let (builder, source) = with_keys(builder, settings, environment)?;
-    Ok((builder.build().map_err(|error| error.to_string())?, source))
+    with_keys(builder, settings, environment)
+}
+
+/// The library would ignore a key without a kind of encryption.
+fn with_encryption(
+    builder: AmazonS3Builder,
+    environment: Environment<'_>,
+) -> Result<AmazonS3Builder, String> {
+    let key = environment("AWS_SSE_KMS_KEY_ID")
+        .map(|it| header_value("AWS_SSE_KMS_KEY_ID", &it))
+        .transpose()?;
+    match (environment("AWS_SERVER_SIDE_ENCRYPTION").as_deref().map(str::trim), key) {
+        (None, Some(key)) => Ok(builder.with_sse_kms_encryption(key)),
+        (Some("AES256"), Some(_)) => {
+            Err("AWS_SERVER_SIDE_ENCRYPTION=AES256 uses no key of KMS: set it to aws:kms, \
+                                          or unset AWS_SSE_KMS_KEY_ID"
+                .into())
+        }
+        (None | Some("AES256" | "aws:kms" | "aws:kms:dsse"), _) => Ok(builder),
+        (Some(_), _) => {
+            Err("AWS_SERVER_SIDE_ENCRYPTION must be AES256, aws:kms or aws:kms:dsse".into())
+        }
+    }
+}
+
+/// The service that gives keys for a web identity's token.
+pub(super) fn sts_endpoint(region: &str, environment: Environment<'_>) -> Result<String, String> {
+    let is_used = environment("AWS_WEB_IDENTITY_TOKEN_FILE").is_some();
+    match environment("AWS_ENDPOINT_URL_STS").filter(|_| is_used) {
+        None => Ok(format!("https://sts.{region}.{}", domain_of(region))),
+        Some(given)
+            if given.trim().parse().is_ok_and(|it: Uri| it.scheme_str() == Some("https")) =>
+        {
+            Ok(given.trim().to_owned())
+        }
+        Some(_) => Err(
+            "AWS_ENDPOINT_URL_STS must be like https://host: the token and the keys go through it"
+                .into(),
+        ),
+    }
+}
+
+fn domain_of(region: &str) -> &'static str {
+    if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" }
 }
 
 /// The address to which requests go, and whether the bucket is still to be added as a path.
@@ -83,8 +125,7 @@ pub(super) fn endpoint(
     let given = given.or_else(|| environment("AWS_ENDPOINT_URL"));
     // AWS's certificates do not cover a bucket with dots in a host name.
     let is_path_style = settings.path_style.unwrap_or(given.is_some() || bucket.contains('.'));
-    let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
-    let server = given.unwrap_or_else(|| format!("https://s3.{region}.{domain}"));
+    let server = given.unwrap_or_else(|| format!("https://s3.{region}.{}", domain_of(region)));
     let unusable = || {
         "the endpoint (ottla.remote.storage.s3.endpoint or AWS_ENDPOINT_URL) must be like \
          https://host:port or http://host:port, without keys"
@@ -119,37 +160,52 @@ pub(super) fn endpoint(
     Ok((format!("{scheme}://{before_host}{authority}{path}"), is_path_style))
 }
 
-/// Chooses the source of the keys. For the roles, the order is the library's.
+/// Chooses the source of the keys. For the roles, the order is the library's. One that is named by halves is refused:
+/// the next might have other rights.
 fn with_keys(
     builder: AmazonS3Builder,
     settings: &StoreSettings,
     environment: Environment<'_>,
 ) -> Result<(AmazonS3Builder, String), String> {
-    let has = |name: &str| environment(name).is_some();
-    let (has_id, has_secret) = (has("AWS_ACCESS_KEY_ID"), has("AWS_SECRET_ACCESS_KEY"));
-    let shared = environment("AWS_SHARED_CREDENTIALS_FILE").filter(|_| !has_id && !has_secret);
-    if let Some(path) = settings.credentials_file.clone().or(shared.map(PathBuf::from)) {
-        let source = path.display().to_string();
-        let profile = environment("AWS_PROFILE").unwrap_or_else(|| "default".into());
-        let file = CredentialsFile { path, profile };
-        file.read().map_err(|reason| format!("no keys came from {source}: {reason}"))?;
-        return Ok((builder.with_credentials(Arc::new(file)), source));
-    }
-    let source = if has_id != has_secret {
-        return Err("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set".into());
-    } else if has_id {
+    let has_both = |one: &str, other: &str| match (environment(one), environment(other)) {
+        (Some(_), None) | (None, Some(_)) => Err(format!("only one of {one} and {other} is set")),
+        (one, _) => Ok(one.is_some()),
+    };
+    let source = if let Some(path) = &settings.credentials_file {
+        return with_file(builder, path.clone(), environment);
+    } else if has_both("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")? {
         "the environment"
-    } else if has("AWS_WEB_IDENTITY_TOKEN_FILE") && has("AWS_ROLE_ARN") {
+    } else if let Some(path) = environment("AWS_SHARED_CREDENTIALS_FILE") {
+        return with_file(builder, path.into(), environment);
+    } else if has_both("AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE")? {
         "the role in AWS_ROLE_ARN"
-    } else if has("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
-        || has("AWS_CONTAINER_CREDENTIALS_FULL_URI")
-            && has("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE")
+    } else if environment("AWS_PROFILE").is_some() {
+        let home = environment("HOME")
+            .ok_or("AWS_PROFILE is set, but neither HOME nor AWS_SHARED_CREDENTIALS_FILE")?;
+        return with_file(builder, Path::new(&home).join(".aws/credentials"), environment)
+            .map_err(|reason| format!("{reason}; to use a role instead, unset AWS_PROFILE"));
+    } else if environment("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI").is_some()
+        || has_both("AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE")?
     {
         "the container's role"
     } else {
         return with_role_of_machine(builder, environment);
     };
     Ok((builder, source.into()))
+}
+
+fn with_file(
+    builder: AmazonS3Builder,
+    path: PathBuf,
+    environment: Environment<'_>,
+) -> Result<(AmazonS3Builder, String), String> {
+    let source = path.display().to_string();
+    let file = CredentialsFile {
+        path,
+        profile: environment("AWS_PROFILE").unwrap_or_else(|| "default".into()),
+    };
+    file.read().map_err(|reason| format!("no keys came from {source}: {reason}"))?;
+    Ok((builder.with_credentials(Arc::new(file)), source))
 }
 
 fn with_role_of_machine(

@@ -7,6 +7,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
+use super::progress::Progress;
 use super::store::{StoreError, StoreFuture};
 use ottla_storage::{cores, lower_priority};
 
@@ -45,7 +46,7 @@ impl StoreThreads {
     ) -> StoreFuture<T> {
         let handle = self.handle.clone();
         Box::pin(async move {
-            let mut task = OwnedTask(handle.spawn(work));
+            let mut task = OwnedTask(handle.spawn(Progress::current().during(work)));
             (&mut task.0).await.map_err(broken_off)?
         })
     }
@@ -59,9 +60,10 @@ impl StoreThreads {
         let (handle, turns) = (self.handle.clone(), Arc::clone(&self.blocking_turns));
         Box::pin(async move {
             let turn = turns.acquire_owned().await.map_err(broken_off)?;
+            let progress = Progress::current();
             let running = handle.spawn_blocking(move || {
                 let _turn = turn;
-                job()
+                progress.during_job(job)
             });
             running.await.map_err(broken_off)?
         })

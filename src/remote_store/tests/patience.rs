@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use crate::progress::{Progress, unless_stalled};
 use crate::{
     Bucket, MemoryStore, ObjectStore, StoreCall, StoreCondition, StoreCounts, StoreError,
     StoreEvent, StoreFault, StoreFaults, StoreUrl,
@@ -76,6 +77,22 @@ async fn attempts_are_bounded_and_a_refusal_is_not_repeated() {
         assert_eq!(bucket.begin_upload(&key(0)).await.unwrap_err().to_string(), says);
         assert!(seconds.contains(&began.elapsed().as_secs()), "{condition:?}");
         assert_eq!((bucket.counts().puts, bucket.counts().failed), (attempts, attempts));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_request_goes_on_and_one_that_only_trickles_is_given_up() {
+    for (bytes_per_second, seconds, is_ok) in [(2_000, 1_000, true), (10, 10, false)] {
+        let request = async move {
+            for _ in 0..1_000 {
+                tokio::time::sleep(Duration::from_secs(1)).await;
+                Progress::current().add(bytes_per_second);
+            }
+            Ok(())
+        };
+        let began = Instant::now();
+        let outcome = unless_stalled(Duration::from_secs(10), Box::pin(request)).await;
+        assert_eq!((began.elapsed().as_secs(), outcome.is_ok()), (seconds, is_ok));
     }
 }
 

@@ -6,6 +6,7 @@ use rustls::pki_types::PrivatePkcs8KeyDer;
 
 use super::scripted::Scripted;
 use super::{open_with, s3_at};
+use crate::progress::Progress;
 use crate::{ObjectStore, StoreError, StoreSettings};
 
 const KEYS: [(&str, &str); 2] = [("AWS_ACCESS_KEY_ID", "ID"), ("AWS_SECRET_ACCESS_KEY", "hush")];
@@ -29,6 +30,7 @@ async fn each_error_of_s3_has_its_meaning_and_takes_one_request() {
         (403, "AccessDenied", "the store refuses: 403 AccessDenied: Why so"),
         (409, "OperationAborted", "the store reports a conflict: 409 OperationAborted: Why so"),
         (503, "SlowDown", "the store does not answer: 503 SlowDown: Why so"),
+        (307, "TemporaryRedirect", "the store does not answer: 307 TemporaryRedirect: Why so"),
         (429, "TooMany", "the store does not answer: 429 TooMany: Why so"),
         (400, "RequestTimeout", "the store does not answer: 400 RequestTimeout: Why so"),
         (507, "StorageFull", "the store refuses: 507 StorageFull: Why so"),
@@ -49,7 +51,7 @@ async fn each_error_of_s3_has_its_meaning_and_takes_one_request() {
         }
         assert_eq!(server.requests().len(), before + 8, "{code}");
     }
-    assert!(server.connections() < 8, "{} connections for 72 requests", server.connections());
+    assert!(server.connections() < 8, "{} connections for 80 requests", server.connections());
     assert!(!format!("{store:?} {:?}", server.requests()).contains("hush"));
 }
 
@@ -166,4 +168,68 @@ async fn server_with_tls_is_trusted_only_by_its_authority() {
     let is_fit = matches!(&outcomes[..], [Ok(()), Err(StoreError::Refused(text))]
         if text.starts_with("TLS with 127.0.0.1:"));
     assert!(is_fit, "{outcomes:?}");
+}
+
+const BEGUN: &str =
+    "<InitiateMultipartUploadResult><UploadId>id</UploadId></InitiateMultipartUploadResult>";
+
+#[tokio::test]
+async fn key_of_kms_alone_turns_on_its_encryption() {
+    let server = Scripted::start(None).await;
+    let variables = [KEYS[0], KEYS[1], ("AWS_SSE_KMS_KEY_ID", "mine")];
+    let store = open_with(&s3_at(&server.endpoint, "s3://bucket"), &variables).unwrap();
+    server.respond(200, "", BEGUN);
+    store.begin_upload("c/k").await.unwrap();
+    let request = server.requests().remove(0);
+    for header in ["encryption: aws:kms\r\n", "encryption-aws-kms-key-id: mine\r\n"] {
+        assert!(request.contains(&format!("x-amz-server-side-{header}")), "{request}");
+    }
+}
+
+#[tokio::test]
+async fn profile_alone_is_read_from_the_home_directory() {
+    let (server, home) = (Scripted::start(None).await, tempfile::tempdir().unwrap());
+    std::fs::create_dir(home.path().join(".aws")).unwrap();
+    let keys = "[own]\naws_access_key_id=OWN\naws_secret_access_key=a\n";
+    std::fs::write(home.path().join(".aws/credentials"), keys).unwrap();
+    let variables = [("AWS_PROFILE", "own"), ("HOME", home.path().to_str().unwrap())];
+    let store = open_with(&s3_at(&server.endpoint, "s3://bucket"), &variables).unwrap();
+    server.respond(204, "", "");
+    store.delete("c/k").await.unwrap();
+    assert!(server.requests()[0].contains("Credential=OWN/"));
+}
+
+#[tokio::test]
+async fn uploads_get_checksums_once_object_lock_has_demanded_them() {
+    let server = Scripted::start(None).await;
+    let store = store_at(&server);
+    let demand = "<Error><Code>InvalidRequest</Code><Message>Content-MD5 OR x-amz-checksum- HTTP header is \
+                  required for Put Part requests with Object Lock parameters</Message></Error>";
+    for (status, body) in [(400, demand), (200, "")] {
+        server.respond(200, "", BEGUN);
+        server.respond(status, "etag: tag\r\n", body);
+        store.begin_upload("c/k").await.unwrap();
+        assert_eq!(store.upload_part("c/k", "id", 0, "part".into()).await.is_ok(), status == 200);
+    }
+    let sums =
+        Vec::from_iter(server.requests().iter().map(|it| it.contains("\r\nx-amz-checksum-")));
+    assert_eq!(sums, [false, false, true, true]);
+}
+
+#[tokio::test]
+async fn transfers_report_their_progress_in_both_directions() {
+    let (server, folder) = (Scripted::start(None).await, tempfile::tempdir().unwrap());
+    let (s3, folder, bytes) =
+        (store_at(&server), super::folder_at(folder.path()), &[b'x'; 200_000]);
+    folder.prepare().await.unwrap();
+    super::put(&*folder, "c/k", bytes).await;
+    server.respond(206, "content-range: bytes 0-199999/200000\r\n", str::from_utf8(bytes).unwrap());
+    server.respond(200, "etag: tag\r\n", "");
+    let progress = Progress::default();
+    for store in [&s3, &folder] {
+        let read = progress.clone().during(store.read("c/k", 0..200_000)).await.unwrap();
+        assert_eq!((read == bytes[..], progress.take()), (true, bytes.len()));
+    }
+    progress.clone().during(s3.upload_part("c/k", "id", 0, bytes[..].into())).await.unwrap();
+    assert_eq!(progress.take(), bytes.len());
 }

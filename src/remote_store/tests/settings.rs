@@ -1,7 +1,7 @@
 //! URLs, endpoints and the sources of keys. Nothing here sends a request.
 
 use super::{open_with, s3_at};
-use crate::s3_settings::endpoint;
+use crate::s3_settings::{endpoint, sts_endpoint};
 use crate::{StoreSettings, StoreUrl};
 
 #[test]
@@ -50,6 +50,18 @@ fn bucket_is_named_in_the_host_at_aws_and_in_the_path_elsewhere() {
 }
 
 #[test]
+fn sts_is_in_the_domain_of_its_region() {
+    assert_eq!(
+        sts_endpoint("eu-west-1", &|_| None).unwrap(),
+        "https://sts.eu-west-1.amazonaws.com"
+    );
+    assert_eq!(
+        sts_endpoint("cn-north-1", &|_| None).unwrap(),
+        "https://sts.cn-north-1.amazonaws.com.cn"
+    );
+}
+
+#[test]
 fn unusable_settings_are_named_without_their_secrets() {
     let keys = [("AWS_ACCESS_KEY_ID", "ID"), ("AWS_SECRET_ACCESS_KEY", "hush")];
     let file = tempfile::NamedTempFile::new().unwrap();
@@ -61,6 +73,24 @@ fn unusable_settings_are_named_without_their_secrets() {
         (good.clone(), &keys[1..], "only one of AWS_ACCESS_KEY_ID and"),
         (good.clone(), &[("AWS_ACCESS_KEY_ID", "I\nD"), keys[1]], "AWS_ACCESS_KEY_ID has a line"),
         (good.clone(), &[("AWS_SHARED_CREDENTIALS_FILE", "/no/file")], "/no/file: it cannot be"),
+        (good.clone(), &[("AWS_PROFILE", "own"), ("HOME", "/no")], "unset AWS_PROFILE"),
+        (good.clone(), &[("AWS_ROLE_ARN", "role")], "only one of AWS_ROLE_ARN and"),
+        (
+            good.clone(),
+            &[("AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://keys.test")],
+            "only one of",
+        ),
+        (
+            good.clone(),
+            &[("AWS_WEB_IDENTITY_TOKEN_FILE", "/no"), ("AWS_ENDPOINT_URL_STS", "http://sts.test")],
+            "must be like https://host",
+        ),
+        (good.clone(), &[("AWS_SERVER_SIDE_ENCRYPTION", "true")], "must be AES256, aws:kms or"),
+        (
+            good.clone(),
+            &[("AWS_SERVER_SIDE_ENCRYPTION", "AES256"), ("AWS_SSE_KMS_KEY_ID", "k")],
+            "uses no key of KMS",
+        ),
         (at("store.test:9000"), &keys, "must be like https://host:port"),
         (at("http://store.test:99999"), &keys, "must be like https://host:port"),
         (at("http://127.0.0.256"), &keys, "must be like https://host:port"),
