@@ -107,7 +107,7 @@ impl NodesArgs {
     pub fn tls(&self) -> anyhow::Result<ClientSecurity> {
         let properties = self.config_file.properties()?;
         let tls = TlsSettings::read(&|key| properties.get(key).map(str::to_owned))?;
-        Ok(ClientSecurity { tls: Some(tls), sign_in: None })
+        Ok(ClientSecurity { tls: Some(tls), ..ClientSecurity::default() })
     }
 
     /// Reads the properties file, if one is given.

@@ -82,8 +82,11 @@ fn login_module(sign_in: &SignIn) -> Result<String, SettingError> {
         SignIn::With(Credential::Delegated { mechanism, id, password }) => {
             (mechanism, id, password, " tokenauth=\"true\"")
         }
-        SignIn::With(Credential::Token(_)) | SignIn::TokenFile(_) | SignIn::Issuer(_) => {
-            let message = format!("a mirror takes no JAAS file for OAUTHBEARER: set {JAAS}");
+        SignIn::With(Credential::Token(_) | Credential::ExtendedToken { .. })
+        | SignIn::TokenFile(_)
+        | SignIn::Issuer(_)
+        | SignIn::AwsIam(_) => {
+            let message = format!("a mirror takes no JAAS file for OAUTHBEARER or IAM: set {JAAS}");
             return Err(SettingError::new(message));
         }
     };
@@ -109,7 +112,7 @@ fn name(path: &Path) -> String {
 fn stores(security: &mut ClientSecurity) -> impl Iterator<Item = &mut Store> {
     let of_issuer = match &mut security.sign_in {
         Some(SignIn::Issuer(request)) => Some(&mut request.tls),
-        Some(SignIn::With(_) | SignIn::TokenFile(_)) | None => None,
+        Some(SignIn::With(_) | SignIn::TokenFile(_) | SignIn::AwsIam(_)) | None => None,
     };
     let all = security.tls.iter_mut().chain(of_issuer);
     all.flat_map(|tls| tls.key_store.iter_mut().chain(&mut tls.trust_store))
@@ -143,7 +146,7 @@ fn security(connection: &SourceConnection) -> Result<ClientSecurity, SettingErro
                  for each token: use a client id and secret, or another mechanism",
             ));
         }
-        Some(SignIn::With(_) | SignIn::Issuer(_)) | None => {}
+        Some(SignIn::With(_) | SignIn::Issuer(_) | SignIn::AwsIam(_)) | None => {}
     }
     Ok(security)
 }

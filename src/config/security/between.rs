@@ -53,7 +53,7 @@ fn client(
     let tls = protocol.has_tls().then(|| TlsSettings::read(settings)).transpose()?;
     let sign_in =
         protocol.has_sasl().then(|| sign_in(mechanism_key, settings, in_file)).transpose()?;
-    Ok(ClientSecurity { tls, sign_in })
+    Ok(ClientSecurity { tls, sign_in, ..ClientSecurity::default() })
 }
 
 fn sign_in(

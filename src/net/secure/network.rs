@@ -1,5 +1,6 @@
 //! A network whose connections are secured, so that those who connect need not know how.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::sync::Arc;
@@ -16,18 +17,21 @@ use crate::secure::trust::fault;
 use crate::transport::{BoxStream, HostPort, Listener, Network};
 use ottla_security::jaas::JaasConfig;
 use ottla_security::sasl::client::Credential;
-use ottla_security::sasl::settings::SignIn;
+use ottla_security::sasl::settings::{SignIn, extensions};
 use ottla_security::tls::TlsSettings;
 use ottla_security::{SecurityProtocol, SettingFault, Settings};
 use ottla_storage::read_text;
-use ottla_types::Random;
+use ottla_types::clock::SystemClock;
 use ottla_types::random::SystemRandom;
+use ottla_types::{Clock, Random};
 
 /// How a client makes itself known. The default connects as nobody, without encryption.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct ClientSecurity {
     pub tls: Option<TlsSettings>,
     pub sign_in: Option<SignIn>,
+    /// The SASL extensions that go with a bearer token.
+    pub extensions: BTreeMap<String, String>,
 }
 
 impl ClientSecurity {
@@ -53,6 +57,11 @@ impl ClientSecurity {
         Ok(Self {
             tls: protocol.has_tls().then(|| TlsSettings::read(settings)).transpose()?,
             sign_in: protocol.has_sasl().then(|| SignIn::read(settings, modules)).transpose()?,
+            extensions: protocol
+                .has_sasl()
+                .then(|| extensions(settings, modules))
+                .transpose()?
+                .unwrap_or_default(),
         })
     }
 }
@@ -102,23 +111,26 @@ impl Dialer {
             })
     }
 
-    /// Returns what the client signs in with, if it does.
+    /// Returns what the client signs in with at `address`, if it does.
     async fn credential(
         &self,
+        address: &HostPort,
         network: &dyn Network,
         random: &dyn Random,
     ) -> io::Result<Option<Credential>> {
-        Ok(match &self.made_of.sign_in {
-            None => None,
-            Some(SignIn::With(credential)) => Some(credential.clone()),
+        let token = match &self.made_of.sign_in {
+            None => return Ok(None),
+            Some(SignIn::With(Credential::Token(token))) => token.clone(),
+            Some(SignIn::With(credential)) => return Ok(Some(credential.clone())),
             Some(SignIn::TokenFile(path)) => {
-                let token = read_text(path).map_err(io::Error::other)?;
-                Some(Credential::Token(token.trim().to_owned()))
+                read_text(path).map_err(io::Error::other)?.trim().to_owned()
             }
-            Some(SignIn::Issuer(request)) => {
-                Some(Credential::Token(self.token.token(request, network, random).await?))
-            }
-        })
+            Some(SignIn::Issuer(request)) => self.token.token(request, network, random).await?,
+            Some(SignIn::AwsIam(keys)) => keys
+                .token(&address.host, SystemClock::new().wall())
+                .map_err(|why| io::Error::new(io::ErrorKind::PermissionDenied, why))?,
+        };
+        Ok(Some(Credential::ExtendedToken { token, extensions: self.made_of.extensions.clone() }))
     }
 }
 
@@ -191,10 +203,10 @@ impl SecureNetwork {
         let (choose, address) = (Arc::clone(&self.choose), address.clone());
         let (inner, random) = (Arc::clone(&self.inner), Arc::clone(&self.random));
         Arc::new(move || -> BoxFuture<'static, io::Result<Credential>> {
-            let (dialer, first) = (choose(&address), first.clone());
+            let (dialer, address, first) = (choose(&address), address.clone(), first.clone());
             let (inner, random) = (Arc::clone(&inner), Arc::clone(&random));
             Box::pin(async move {
-                let present = dialer.credential(&*inner, &*random).await?;
+                let present = dialer.credential(&address, &*inner, &*random).await?;
                 Ok(present.filter(|present| present.may_replace(&first)).unwrap_or(first))
             })
         })
@@ -215,7 +227,7 @@ impl Network for SecureNetwork {
             if let Some(tls) = &dialer.tls {
                 stream = tls.connect(stream, address).await.map_err(explained)?;
             }
-            let credential = dialer.credential(&*self.inner, &*self.random).await?;
+            let credential = dialer.credential(address, &*self.inner, &*self.random).await?;
             let Some(credential) = credential else { return Ok(stream) };
             let session = sign_in(&mut stream, &credential, &*self.random).await?;
             let Some(lasts) = session else { return Ok(stream) };

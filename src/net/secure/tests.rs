@@ -435,6 +435,57 @@ async fn sasl_accepts_the_right_password_and_rejects_a_wrong_one() {
     assert!(result.is_ok(), "the versions are told to everybody: {result:?}");
 }
 
+/// Returns the first message of the sign-in that these settings make.
+async fn first_message(mechanism: &str, options: &str, more: &[(String, String)]) -> String {
+    let pairs = settings(&[
+        pair("security.protocol", "SASL_PLAINTEXT"),
+        pair("sasl.mechanism", mechanism),
+        pair("sasl.jaas.config", &format!("x.LoginModule required {options};")),
+        more.to_vec(),
+    ]);
+    let security = ClientSecurity::read(&|key| pairs.get(key).cloned()).unwrap();
+    let network = SecureNetwork::of_program(Arc::new(TcpNetwork), &security).unwrap();
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address =
+        HostPort { host: "127.0.0.1".into(), port: listener.local_addr().unwrap().port() };
+    let broker = async {
+        let (mut stream, mut frames) = (listener.accept().await.unwrap().0, Vec::new());
+        for _ in 0..2 {
+            let mut frame = vec![0; stream.read_u32().await.unwrap() as usize];
+            stream.read_exact(&mut frame).await.unwrap();
+            frames.push(String::from_utf8_lossy(&frame).into_owned());
+            // A handshake without an error.
+            stream.write_all(&[0, 0, 0, 10, 255, 255, 255, 255, 0, 0, 0, 0, 0, 0]).await.unwrap();
+        }
+        assert!(frames[0].ends_with("OAUTHBEARER"), "{frames:?}");
+        frames.remove(1)
+    };
+    tokio::join!(broker, network.connect(&address)).0
+}
+
+#[tokio::test]
+async fn extensions_go_with_the_bearer_token() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(file.path(), "a.b.c").unwrap();
+    let url =
+        pair("sasl.oauthbearer.token.endpoint.url", &format!("file://{}", file.path().display()));
+    let message =
+        first_message("OAUTHBEARER", "extension_logicalCluster='lkc-1' scope=s", &url).await;
+    assert!(message.ends_with("auth=Bearer a.b.c\x01logicalCluster=lkc-1\x01\x01"), "{message:?}");
+}
+
+#[tokio::test]
+async fn both_setups_for_iam_send_a_signed_url_as_bearer_token() {
+    let keys = "awsAccessKeyId=ID awsSecretAccessKey=hush awsRegion=eu-west-1";
+    let handler =
+        pair("sasl.login.callback.handler.class", "iam.IAMOAuthBearerLoginCallbackHandler");
+    for (mechanism, more) in [("AWS_MSK_IAM", Vec::new()), ("OAUTHBEARER", handler)] {
+        let message = first_message(mechanism, keys, &more).await;
+        // That is `https://kafka.eu-west-1.` in Base64.
+        assert!(message.contains("auth=Bearer aHR0cHM6Ly9rYWZrYS5ldS13ZXN0LTEu"), "{message:?}");
+    }
+}
+
 #[tokio::test]
 async fn expired_sasl_session_ends_the_connection() {
     let at_once = [(Mechanism::Plain, Duration::ZERO)];

@@ -17,6 +17,11 @@ pub enum Credential {
     },
     /// A bearer token.
     Token(String),
+    /// The same with SASL extensions (KIP-342).
+    ExtendedToken {
+        token: String,
+        extensions: BTreeMap<String, String>,
+    },
     /// A delegation token, by SCRAM.
     Delegated {
         mechanism: Mechanism,
@@ -30,7 +35,7 @@ impl Credential {
     pub fn mechanism(&self) -> Mechanism {
         match self {
             Self::Password { mechanism, .. } | Self::Delegated { mechanism, .. } => *mechanism,
-            Self::Token(_) => Mechanism::OAuthBearer,
+            Self::Token(_) | Self::ExtendedToken { .. } => Mechanism::OAuthBearer,
         }
     }
 
@@ -40,7 +45,7 @@ impl Credential {
     pub fn may_replace(&self, other: &Self) -> bool {
         let user = |credential: &Self| match credential {
             Self::Password { user: name, .. } | Self::Delegated { id: name, .. } => name.clone(),
-            Self::Token(_) => String::new(),
+            Self::Token(_) | Self::ExtendedToken { .. } => String::new(),
         };
         self.mechanism() == other.mechanism() && user(self) == user(other)
     }
@@ -51,7 +56,7 @@ impl fmt::Debug for Credential {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let user = match self {
             Self::Password { user, .. } => user,
-            Self::Token(_) | Self::Delegated { .. } => "a token's",
+            Self::Token(_) | Self::ExtendedToken { .. } | Self::Delegated { .. } => "a token's",
         };
         write!(f, "Credential({}, {user})", self.mechanism().name())
     }
@@ -83,6 +88,9 @@ impl ClientExchange {
             }
             Credential::Token(token) => {
                 (Self::Bearer, bearer::write_first_message(token, &BTreeMap::new()))
+            }
+            Credential::ExtendedToken { token, extensions } => {
+                (Self::Bearer, bearer::write_first_message(token, extensions))
             }
         }
     }

@@ -1,10 +1,12 @@
 //! The settings by which a client signs in. Their names are Kafka's.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::bearer::TokenRequest;
+use crate::bearer::{TokenRequest, is_extension};
 use crate::jaas::JaasConfig;
 use crate::sasl::Mechanism;
+use crate::sasl::aws_iam::{self, AwsKeys};
 use crate::sasl::client::Credential;
 use crate::{SettingFault, Settings};
 
@@ -22,6 +24,8 @@ pub enum SignIn {
     TokenFile(PathBuf),
     /// An issuer of bearer tokens.
     Issuer(Box<TokenRequest>),
+    /// Keys with which it makes tokens for Amazon MSK.
+    AwsIam(AwsKeys),
 }
 
 impl SignIn {
@@ -30,14 +34,12 @@ impl SignIn {
     /// # Errors
     /// A setting is missing or wrong.
     pub fn read(settings: Settings<'_>, of_file: &[JaasConfig]) -> Result<Self, SettingFault> {
-        let name = settings(MECHANISM).unwrap_or_else(|| "GSSAPI".to_owned());
-        let mechanism = Mechanism::from_name(name.trim())
-            .map_err(|why| SettingFault::new(MECHANISM, format!("{MECHANISM}: {why}")))?;
-        let jaas = match settings(JAAS) {
-            Some(text) => JaasConfig::parse(&text)
-                .map_err(|why| SettingFault::new(JAAS, format!("{JAAS}: {why}")))?,
-            None => module_for(mechanism, of_file)?.clone(),
-        };
+        let (mechanism, jaas) = login_module(settings, of_file)?;
+        if is_for_aws(settings) {
+            let keys = AwsKeys::read(&jaas)
+                .map_err(|why| SettingFault::new(JAAS, format!("{JAAS}: {why}")));
+            return keys.map(Self::AwsIam);
+        }
         if mechanism != Mechanism::OAuthBearer {
             return Self::of_jaas(mechanism, &jaas, settings);
         }
@@ -84,6 +86,51 @@ impl SignIn {
             _ => Credential::Password { mechanism, user, password },
         }))
     }
+}
+
+/// Reads the options `extension_NAME` of a client's login module. They go with its bearer tokens.
+///
+/// # Errors
+/// One cannot be sent.
+pub fn extensions(
+    settings: Settings<'_>,
+    of_file: &[JaasConfig],
+) -> Result<BTreeMap<String, String>, SettingFault> {
+    let options = login_module(settings, of_file)?.1.options.into_iter();
+    let extensions = options
+        .filter_map(|(name, value)| Some((name.strip_prefix("extension_")?.to_owned(), value)));
+    let checked = extensions.map(|(name, value)| match is_extension(&name, &value) {
+        true => Ok((name, value)),
+        false => Err(SettingFault::new(
+            JAAS,
+            format!("{JAAS}: in an option extension_NAME, the name has only letters and is not 'auth', and the value is printable ASCII"),
+        )),
+    });
+    checked.collect()
+}
+
+/// True for both ways in which AWS's library for Java is set up.
+fn is_for_aws(settings: Settings<'_>) -> bool {
+    let handler = settings("sasl.login.callback.handler.class").unwrap_or_default();
+    settings(MECHANISM).is_some_and(|name| name.trim().eq_ignore_ascii_case(aws_iam::MECHANISM))
+        || handler.trim().ends_with(".IAMOAuthBearerLoginCallbackHandler")
+}
+
+fn login_module(
+    settings: Settings<'_>,
+    of_file: &[JaasConfig],
+) -> Result<(Mechanism, JaasConfig), SettingFault> {
+    let mechanism = match is_for_aws(settings) {
+        true => Mechanism::OAuthBearer,
+        false => Mechanism::from_name(settings(MECHANISM).as_deref().unwrap_or("GSSAPI").trim())
+            .map_err(|why| SettingFault::new(MECHANISM, format!("{MECHANISM}: {why}")))?,
+    };
+    let jaas = match settings(JAAS) {
+        Some(text) => JaasConfig::parse(&text)
+            .map_err(|why| SettingFault::new(JAAS, format!("{JAAS}: {why}")))?,
+        None => module_for(mechanism, of_file)?.clone(),
+    };
+    Ok((mechanism, jaas))
 }
 
 /// Finds the login module of the mechanism, or else the first.
