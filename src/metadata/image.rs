@@ -231,8 +231,17 @@ impl Image {
         if self.mirrors.topics.is_empty() {
             return self.next_producer_id;
         }
+        ProducerId(self.next_producer_id.0.saturating_add(self.least_producer_id().0))
+    }
+
+    /// The least producer id to give out. With mirrored topics it lies beyond the source's in the same way: a
+    /// transactional producer keeps its id when the cluster goes to Kafka.
+    pub fn least_producer_id(&self) -> ProducerId {
+        if self.mirrors.topics.is_empty() {
+            return ProducerId(0);
+        }
         let place = crc32c::crc32c(self.cluster_id.as_deref().unwrap_or_default().as_bytes());
-        ProducerId(self.next_producer_id.0.saturating_add((1 << 40) + (i64::from(place) << 16)))
+        ProducerId(ProducerId::BEYOND_SOURCES.0 + (i64::from(place) << 16))
     }
 
     /// The command with that id, if it was carried out lately.

@@ -99,10 +99,9 @@ fn order_of(ours: &BatchHeader, theirs: &BatchHeader) -> Result<Ordering, Differ
         return Ok(Ordering::Greater);
     }
     let offsets = |it: &BatchHeader| format!("{} to {}", it.base_offset, it.last_offset());
-    let origin = |it: &BatchHeader| {
-        let kind = (it.is_transactional(), it.is_control());
-        (it.producer_id, it.producer_epoch, it.base_sequence, kind)
-    };
+    // Not the transactional bit: Redpanda's compaction clears it in committed batches.
+    let origin =
+        |it: &BatchHeader| (it.producer_id, it.producer_epoch, it.base_sequence, it.is_control());
     let what =
         if (ours.base_offset, ours.last_offset()) != (theirs.base_offset, theirs.last_offset()) {
             format!(
@@ -265,6 +264,14 @@ mod tests {
             let tally = compare(&here, &source, &scope(from, 5, true)).unwrap();
             assert_eq!((tally.equal, tally.only_here, tally.only_at_source), expected);
         }
+    }
+
+    #[test]
+    fn batch_whose_transactional_bit_was_cleared_is_the_same() {
+        let builder = || BatchBuilder::new(Offset(0)).producer(ProducerId(7), ProducerEpoch(0), 0);
+        let [here, source] =
+            [builder().transactional(), builder()].map(|it| built(it, 0, &[record(0)]));
+        assert_eq!(compare(&[here], &[source], &scope(0, 1, false)).unwrap().equal, 1);
     }
 
     #[test]

@@ -85,6 +85,17 @@ impl ProducerIds {
         taken.unwrap_or(Err(ErrorCode::RequestTimedOut))
     }
 
+    /// Returns an id for a transactional producer whose own may be a mirror source's too. It does not wait: that
+    /// producer can go on with the old one.
+    pub fn beyond_sources(&self) -> Option<ProducerId> {
+        let image = self.metadata.image();
+        if image.mirrors.topics.is_empty() {
+            return None;
+        }
+        let mut block = self.block.try_lock().ok()?;
+        if block.is_over(image) { None } else { block.ids.next().map(ProducerId) }
+    }
+
     async fn take(&self, context: &RequestContext) -> Result<ProducerId, ErrorCode> {
         let mut block = self.block.lock().await;
         if block.is_over(self.metadata.image()) {

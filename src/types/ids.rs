@@ -114,6 +114,8 @@ impl BrokerEpoch {
 impl ProducerId {
     /// Not an idempotent producer.
     pub const NONE: ProducerId = ProducerId(-1);
+    /// No cluster counts so far. One that mirrors another gives out ids from here on.
+    pub const BEYOND_SOURCES: ProducerId = ProducerId(1 << 40);
 }
 
 impl ProducerEpoch {

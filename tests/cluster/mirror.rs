@@ -109,6 +109,12 @@ fn records_and_groups_keep_their_offsets_through_a_failover_and_the_promotion() 
         "consumer-groups --group billing --topic orders --reset-offsets --to-offset 1 --execute";
     expect(&old, reset, 0, &[]);
 
+    // Before the mirror starts, so it gets the id that the first producer had at the source.
+    new.create_topic("own", 1, 3, &[]);
+    let early: BaseProducer = new.client().set("enable.idempotence", "true").create().unwrap();
+    early.send(BaseRecord::<(), str>::to("own").payload("first")).unwrap();
+    early.flush(PATIENCE).unwrap();
+
     let from = old.bootstrap();
     let start =
         format!("mirror start --from {from} --topic * --exclude-topic scr* --replication-factor 3");
@@ -133,8 +139,10 @@ fn records_and_groups_keep_their_offsets_through_a_failover_and_the_promotion() 
     new.spawn(leader);
     new.await_brokers(3);
 
-    // This producer gets the id that the first one had at the source.
-    produce(&new, "orders", "d\ne\n").unwrap();
+    for value in ["d", "e"] {
+        early.send(BaseRecord::<(), str>::to("orders").payload(value)).unwrap();
+    }
+    early.flush(PATIENCE).unwrap();
     assert_eq!(records(&new, "orders", 5), "0:a 1:b 4:c 6:d 7:e");
     let consume =
         "console-consumer --topic orders --group billing --max-messages 1 --timeout-ms 60000";
@@ -144,6 +152,22 @@ fn records_and_groups_keep_their_offsets_through_a_failover_and_the_promotion() 
     expect(&new, "mirror verify", 2, &["orders DIFFERS", "offsets 6 to 6"]);
     expect(&new, "mirror stop", 0, &["Stopped the mirror"]);
     expect(&new, "mirror verify", 1, &["nothing to compare"]);
+}
+
+#[test]
+fn group_keeps_its_place_through_a_failover_and_a_failback() {
+    let (first, standby) = (Cluster::start(1, SMALL), Cluster::start(1, SMALL));
+    let consume = "console-consumer --topic orders --group billing --from-beginning --max-messages 1 --timeout-ms 60000";
+    first.create_topic("orders", 1, 1, &[]);
+    produce(&first, "orders", "a\nb\nc\n").unwrap();
+    assert!(expect(&first, consume, 0, &[]).starts_with("a\n"));
+    for (from, to, next) in [(&first, &standby, "b\n"), (&standby, &first, "c\n")] {
+        expect(to, &format!("mirror start --from {} --topic orders", from.bootstrap()), 0, &[]);
+        expect(to, "mirror promote", 0, &[]);
+        expect(to, "mirror stop", 0, &[]);
+        assert!(expect(to, consume, 0, &[]).starts_with(next));
+        expect(from, "topics --delete --topic orders", 0, &[]);
+    }
 }
 
 #[test]

@@ -1,7 +1,11 @@
 //! Two nodes, each a cluster, of which one mirrors the other: what the driver does.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+
+use futures::future::BoxFuture;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::world::{CONFIG, Node, seams};
 use ottla_client::admin::NewTopic;
@@ -14,6 +18,7 @@ use ottla_client::{ClientFailure, Cluster, ClusterOptions};
 use ottla_controller::Submitter;
 use ottla_controller::machine::{AlterMirrors, Command};
 use ottla_controller::test_network::{NodeNetwork, Switch};
+use ottla_net::{BoxStream, HostPort, Listener, Network};
 use ottla_node::seams::Seams;
 use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use ottla_record::BatchBuilder;
@@ -49,7 +54,16 @@ fn mirror(from: &str, topics: &[&str]) -> MirrorStart {
 
 impl Side {
     async fn start(switch: &Arc<Switch>, host: &str, settings: &str) -> Side {
-        let network = Arc::new(NodeNetwork { switch: Arc::clone(switch), host: host.to_owned() });
+        let network = NodeNetwork { switch: Arc::clone(switch), host: host.to_owned() };
+        Side::start_on(Arc::new(network), switch, host, settings).await
+    }
+
+    async fn start_on(
+        network: Arc<dyn Network>,
+        switch: &Arc<Switch>,
+        host: &str,
+        settings: &str,
+    ) -> Side {
         let config = CONFIG.replace("1:909", &format!("{host}:909"));
         let config = format!("{config}offsets.topic.num.partitions=1\n{settings}");
         let node = Node::start_from(Seams { network, ..seams() }, &config).await;
@@ -192,6 +206,64 @@ async fn new_topics_partitions_and_settings_follow_the_source() {
         here.setting("in-a", "cleanup.policy").await.filter(|it| it == "compact")
     })
     .await;
+    tokio::join!(biased; here.node.stop(), source.node.stop());
+}
+
+/// Takes DescribeConfigs out of the source's response to ApiVersions, which is the first on a connection.
+#[derive(Debug)]
+struct WithoutConfigs(NodeNetwork);
+
+impl Network for WithoutConfigs {
+    fn connect<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<BoxStream>> {
+        Box::pin(async move {
+            let stream = self.0.connect(address).await?;
+            if address.host != "2" {
+                return Ok(stream);
+            }
+            let (near, far) = tokio::io::duplex(1 << 16);
+            let (mut from_client, mut to_client) = tokio::io::split(far);
+            let (mut from_source, mut to_source) = tokio::io::split(stream);
+            tokio::spawn(async move { tokio::io::copy(&mut from_client, &mut to_source).await });
+            tokio::spawn(async move {
+                let length = from_source.read_u32().await?;
+                let mut frame = vec![0; length as usize];
+                from_source.read_exact(&mut frame).await?;
+                let row = frame.windows(6).position(|it| it == [0, 32, 0, 1, 0, 4]).unwrap();
+                frame[row] = 0x7f;
+                to_client.write_all(&[&length.to_be_bytes()[..], &frame].concat()).await?;
+                tokio::io::copy(&mut from_source, &mut to_client).await
+            });
+            Ok(Box::new(near) as BoxStream)
+        })
+    }
+
+    fn bind<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
+        self.0.bind(address)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn topics_of_a_source_without_describe_configs_keep_all_records_and_follow_it() {
+    let switch = Arc::<Switch>::default();
+    let network =
+        Arc::new(WithoutConfigs(NodeNetwork { switch: Arc::clone(&switch), host: "1".into() }));
+    let (here, source) = tokio::join!(biased; Side::start_on(network, &switch, "1", ""), Side::start(&switch, "2", ""));
+    source.create("a").await;
+    source.produce("a").await.unwrap();
+    let started = here.client.start_mirror(&mirror("2:9092", &["*"])).await.unwrap();
+    assert!(
+        started.warnings.iter().any(|it| it.contains("no DescribeConfigs")),
+        "{:?}",
+        started.warnings
+    );
+    source.client.create_partitions("a", 2, &[]).await.unwrap();
+    until("the partition", async || {
+        let status = here.client.mirror_status().await.unwrap();
+        status.topics.values().any(|it| it.partition_count == 2).then_some(())
+    })
+    .await;
+    here.promote(&Promotion::default()).await;
+    assert_eq!(here.setting("a", "retention.ms").await.unwrap(), "-1");
     tokio::join!(biased; here.node.stop(), source.node.stop());
 }
 

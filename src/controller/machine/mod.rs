@@ -201,8 +201,9 @@ fn allocate_producer_ids(
     if let Err(refusal) = fencing::current(situation, node_id, broker_epoch) {
         return draft.reply(refusal);
     }
-    let first =
-        situation.image.next_producer_id.max(ProducerId(situation.liveness.producer_id_floor));
+    let floor =
+        situation.image.least_producer_id().max(ProducerId(situation.liveness.producer_id_floor));
+    let first = situation.image.next_producer_id.max(floor);
     let Some(next) = first.0.checked_add(i64::from(PRODUCER_ID_BLOCK)) else {
         let message = "All producer ids were given out";
         return draft.reply(Reply::refused(ErrorCode::UnknownServerError, message));

@@ -22,6 +22,8 @@ message! {
         /// Ottla's own. The version of the metadata on which a mirror copied the offset from another
         /// cluster; -1: a client committed it.
         mirror_version: i64 [4.., tag 10_000; ignorable] = -1;
+        /// With that, the generation or epoch of the group, if it had had members.
+        mirror_generation: i32 [4.., tag 10_001; ignorable] = -1;
     }
 
     /// Key 2: a classic group. Versions 0-4. We write 3, or 4 if a text is too long for it.

@@ -76,6 +76,10 @@ fn next(
         ottla_types::reached!("transactions: init finds the epoch exhausted");
         let Some(fresh) = fresh else { return Ok(TransactionResponse::NeedsProducerId) };
         before.rotated(fresh)
+    } else if let Some(fresh) =
+        fresh.filter(|fresh| known.is_none() && leaves_sources(before.producer.id, *fresh))
+    {
+        before.rotated(fresh)
     } else {
         let epoch = ProducerEpoch(before.producer.epoch.0 + 1);
         let producer = ProducerIdAndEpoch { epoch, ..before.producer };
@@ -97,6 +101,11 @@ fn next(
         ..next
     };
     Ok(put(draft, request, next))
+}
+
+/// True if `old` may be in mirrored batches, and `fresh` is not. Kafka would take those for this producer's, and fence it.
+fn leaves_sources(old: ProducerId, fresh: ProducerId) -> bool {
+    old < ProducerId::BEYOND_SOURCES && fresh >= ProducerId::BEYOND_SOURCES
 }
 
 fn put(

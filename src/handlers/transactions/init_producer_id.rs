@@ -61,7 +61,8 @@ impl InitProducerId {
             _ => Some(known),
         };
         let timeout_ms = request.transaction_timeout_ms;
-        let mut body = InitProducer { timeout_ms, known, fresh: None, client: client(context) };
+        let fresh = self.producer_ids.beyond_sources();
+        let mut body = InitProducer { timeout_ms, known, fresh, client: client(context) };
         loop {
             match self.transactions.init(id, body.clone()).await? {
                 TransactionResponse::Producer(producer) => return Ok(producer),

@@ -220,8 +220,8 @@ impl MirrorDriver {
         let Ok(Ok(here)) = tokio::time::timeout(LIST_PATIENCE, own.list_all_groups()).await else {
             return;
         };
-        // One that has had members here gets no offsets anyway.
-        for group in here.into_iter().filter(|it| it.protocol.is_empty()) {
+        // One with members here gets no offsets anyway.
+        for group in here.into_iter().filter(|it| it.state == "Empty" && !is_share_group(it)) {
             let guessed = Group { is_guessed: true, ..Group::default() };
             groups.by_id.entry(group.group_id).or_insert(guessed);
         }

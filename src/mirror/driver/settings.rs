@@ -92,6 +92,13 @@ impl Translated {
     }
 }
 
+/// The settings of a topic whose source does not tell its own. It may keep records for ever, or compact them, so
+/// nothing is deleted until the operator has chosen.
+pub(super) fn when_unknown() -> BTreeMap<String, String> {
+    let all = [("cleanup.policy", "delete"), ("retention.bytes", "-1"), ("retention.ms", "-1")];
+    all.map(|(key, value)| (key.to_owned(), value.to_owned())).into()
+}
+
 /// Translates the settings for a topic with `replication_factor`, on brokers with `defaults`.
 pub(super) fn translate(
     settings: &SourceSettings,

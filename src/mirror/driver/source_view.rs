@@ -152,6 +152,12 @@ impl SourceView {
         Ok(hidden.and_then(|it| it.name.as_deref()).map(str::to_owned))
     }
 
+    /// False if it has no DescribeConfigs.
+    pub async fn has_settings(&self) -> Result<bool, String> {
+        let connection = within("its APIs", self.cluster.any()).await?;
+        Ok(connection.version_of::<DescribeConfigsRequest>().is_ok())
+    }
+
     /// The settings that are in effect for `topics`.
     pub async fn settings(&self, topics: &[TopicName]) -> Result<SettingsByTopic, String> {
         let mut all = SettingsByTopic::new();

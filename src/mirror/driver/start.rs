@@ -108,6 +108,11 @@ impl MirrorDriver {
             let hint = "the source lists only the topics that its user may describe: see that none is missing";
             survey.warnings.push(hint.to_owned());
         }
+        if !source.has_settings().await? {
+            let hint = "the source has no DescribeConfigs, so its topics' settings are unknown. Here they keep all \
+                        records: set their retention and cleanup.policy with 'ottla configs'";
+            survey.warnings.push(hint.to_owned());
+        }
         survey.warnings.extend(fewer_replicas(listing, &matching.new, self.factor_of(mirror)));
         survey.not_taken_along = findings.left.sentences();
         let config = self.live.current();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::driver::parts::MirrorDriver;
-use crate::driver::settings::{SettingsLeft, translate};
+use crate::driver::settings::{SettingsLeft, translate, when_unknown};
 use crate::driver::source_view::{Listing, SourceView, topics_from};
 use crate::driver::words::sentence;
 use ottla_client::ClientFailure;
@@ -98,26 +98,34 @@ impl MirrorDriver {
         names: &[TopicName],
         findings: &mut TopicFindings,
     ) -> Result<Vec<NewMirroredTopic>, String> {
-        let settings = source.settings(names).await?;
+        let is_known = names.is_empty() || source.has_settings().await?;
+        let mut settings = source.settings(if is_known { names } else { &[] }).await?;
         let (config, factor) = (self.live.current(), self.factor_of(mirror));
         let (mut topics, mut refusals) = (Vec::new(), Vec::new());
-        for (name, settings) in settings {
-            let Some(original) = listing.topics.get(&name).filter(|it| it.partitions > 0) else {
+        for name in names {
+            let Some(original) = listing.topics.get(name).filter(|it| it.partitions > 0) else {
                 continue;
             };
-            match settings {
-                Ok(settings) => {
+            let configs = match settings.remove(name) {
+                Some(Ok(settings)) => {
                     let translated = translate(&settings, &config.topic_defaults, factor);
-                    findings.left.add(&name, &translated);
-                    topics.push(NewMirroredTopic {
-                        name,
-                        source_topic_id: original.id,
-                        partitions: original.partitions,
-                        configs: translated.configs(),
-                    });
+                    findings.left.add(name, &translated);
+                    translated.configs()
                 }
-                Err(failure) => refusals.push((name, failure)),
-            }
+                Some(Err(failure)) => {
+                    refusals.push((name.clone(), failure));
+                    continue;
+                }
+                None if is_known => continue,
+                None => when_unknown(),
+            };
+            let (name, partitions) = (name.clone(), original.partitions);
+            topics.push(NewMirroredTopic {
+                name,
+                source_topic_id: original.id,
+                partitions,
+                configs,
+            });
         }
         findings.add_refusals(refusals);
         Ok(topics)
@@ -160,7 +168,8 @@ impl MirrorDriver {
         });
         let names: Vec<TopicName> =
             followed.iter().map(|(_, it)| it.source_topic.clone()).collect();
-        let mut settings = source.settings(&names).await?;
+        let is_known = !names.is_empty() && source.has_settings().await?;
+        let mut settings = source.settings(if is_known { &names } else { &[] }).await?;
         let config = self.live.current();
         let (mut changed, mut refusals) = (Vec::new(), Vec::new());
         for (topic, mirrored) in followed {

@@ -124,7 +124,8 @@ impl Watcher {
         }
         if group == JOINED_GROUP && self.has_joined {
             let before = self.joined_with.get_or_insert_with(|| offsets.clone());
-            if *before != offsets {
+            // A partition without an offset gets the source's once the member is gone.
+            if before.iter().any(|(name, offset)| offsets.get(name) != Some(offset)) {
                 return Err(format!(
                     "has had a member at {before:?}, and was moved to {offsets:?}"
                 ));

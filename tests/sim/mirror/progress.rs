@@ -50,6 +50,7 @@ impl Progress {
     /// Judges what the cluster has done since the last look.
     pub fn look(&mut self, invariants: &Invariants, source: &mut Source) -> Result<(), String> {
         let Some(image) = invariants.newest_image() else { return Ok(()) };
+        source.least_producer_id_there = image.least_producer_id().0;
         for name in [TOPIC, COMPACTED] {
             let Some(topic) = image.topic(name) else { continue };
             if self.end((name, 0)).is_some() {

@@ -414,6 +414,14 @@ fn feature_is_disabled_only_without_mirrors_and_leaves_nothing_that_0_2_0_lacks(
 }
 
 #[test]
+fn cluster_with_mirrored_topics_gives_out_no_producer_id_of_their_source() {
+    let mut world = World::mirroring();
+    let command = Command::AllocateProducerIds { node_id: NodeId(1), broker_epoch: world.epoch(1) };
+    let Reply::ProducerIds { first, .. } = world.run(command) else { panic!() };
+    assert!(first.0 >= 1 << 40, "{first}");
+}
+
+#[test]
 fn late_start_does_not_undo_a_stop() {
     let mut world = World::of(3);
     let command = || Command::AlterMirrors(start(mirror(SOURCE, &["*"]), Vec::new()));

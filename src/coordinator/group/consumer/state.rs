@@ -28,7 +28,7 @@ pub(super) struct Resolved {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(in crate::group) struct ConsumerGroup {
     /// Rises with every change that may change the assignment.
-    pub(super) epoch: i32,
+    pub(in crate::group) epoch: i32,
     /// The hash of the subscribed topics' metadata when the epoch last rose.
     pub(super) metadata_hash: i64,
     /// The group epoch for which the target assignment was computed.

@@ -30,6 +30,7 @@ fn offset() -> OffsetCommitValue {
         expire_timestamp: -1,
         topic_id: TOPIC_ID,
         mirror_version: -1,
+        mirror_generation: -1,
     }
 }
 

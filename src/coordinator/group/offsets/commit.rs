@@ -117,6 +117,8 @@ fn accept(
         retention_ms => TimestampMs(now.0.saturating_add(retention_ms)),
     };
     let max_metadata = draft.config().offset_metadata_max_bytes;
+    let mirror_generation =
+        if body.mirror_version >= 0 { mirrored::generation(draft, &group) } else { -1 };
     let mut name: Option<TopicName> = None;
     response_with(body, |topic, partition| {
         if let Err(error) =
@@ -140,6 +142,7 @@ fn accept(
             expire_timestamp: expires.0,
             topic_id: topic.topic_id,
             mirror_version: body.mirror_version.max(-1),
+            mirror_generation,
         });
         let partition =
             TopicPartition { topic: name, partition: PartitionId(partition.partition_index) };

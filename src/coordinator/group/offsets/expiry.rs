@@ -100,6 +100,10 @@ pub(super) fn is_expired(
         RetentionFrom::Never => return false,
         _ if committed.expires_at != TimestampMs::NONE => return now >= committed.expires_at,
         RetentionFrom::Commit => committed.committed_at,
+        // A mirror's group may have been empty here for long, and have had members at the source.
+        RetentionFrom::Time(time) if committed.mirror_version >= 0 => {
+            time.max(committed.committed_at)
+        }
         RetentionFrom::Time(time) => time,
     };
     let age_ms = i128::from(now.0) - i128::from(from.0);
@@ -130,7 +134,7 @@ impl Group {
         }
     }
 
-    fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         match self {
             Group::Classic(group) => group.is_empty(),
             Group::Consumer(group) => group.is_empty(),

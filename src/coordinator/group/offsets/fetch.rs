@@ -130,7 +130,7 @@ fn present(partition_index: i32, committed: &Committed) -> OffsetFetchResponsePa
     OffsetFetchResponsePartitions {
         partition_index,
         committed_offset: committed.offset.0,
-        committed_leader_epoch: committed.leader_epoch.0,
+        committed_leader_epoch: committed.leader_epoch().0,
         metadata: Some(Str::from(&*committed.metadata)),
         error_code: ErrorCode::None.code(),
     }

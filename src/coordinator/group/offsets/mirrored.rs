@@ -14,20 +14,31 @@ use ottla_types::{ErrorCode, TopicId, TopicPartition};
 /// The longest time for which an unchanged offset is not written again. Its retention counts from then.
 const RENEWAL: Duration = Duration::from_secs(3_600);
 
-/// Refuses a group that has had members here.
+/// Refuses a group that has members here. One that had some may be coming back, after a failover.
 pub(super) fn check_group(draft: &Draft<'_>, group: &str) -> Result<(), ErrorCode> {
     match draft.group(group).map(|group| &**group) {
-        None => Ok(()),
-        Some(Group::Classic(group)) if group.was_never_joined() => Ok(()),
-        Some(_) => Err(ErrorCode::NonEmptyGroup),
+        Some(group) if !group.is_empty() || group.as_share().is_some() => {
+            Err(ErrorCode::NonEmptyGroup)
+        }
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// A number that changes whenever the group has had members; -1 if it never had any.
+pub(super) fn generation(draft: &Draft<'_>, group: &str) -> i32 {
+    match draft.group(group).map(|group| &**group) {
+        Some(Group::Classic(group)) if !group.was_never_joined() => group.generation(),
+        Some(Group::Consumer(group)) => group.epoch,
+        Some(Group::Streams(group)) => group.epoch,
+        Some(Group::Classic(_) | Group::Share(_)) | None => -1,
     }
 }
 
 /// Returns true if `value` has to be written.
 ///
 /// # Errors
-/// NON_EMPTY_GROUP if a client has committed for the partition, STALE_MEMBER_EPOCH if a mirror has that
-/// knew newer metadata.
+/// NON_EMPTY_GROUP if a client has committed for the partition, or members may have read from its copied offset.
+/// STALE_MEMBER_EPOCH if a mirror has committed that knew newer metadata.
 pub(super) fn is_news(
     draft: &Draft<'_>,
     group: &str,
@@ -42,7 +53,8 @@ pub(super) fn is_news(
     if stored.topic_id != TopicId::ZERO && stored.topic_id != TopicId(value.topic_id) {
         return Ok(true);
     }
-    if stored.mirror_version < 0 {
+    let is_unused = |copied_in| value.mirror_generation < 0 || value.mirror_generation == copied_in;
+    if !stored.mirror_generation().is_some_and(is_unused) {
         return Err(ErrorCode::NonEmptyGroup);
     }
     let version = Committed::mirror_version_of(value);

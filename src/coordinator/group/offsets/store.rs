@@ -13,8 +13,8 @@ use ottla_types::{
 pub(in crate::group) struct Committed {
     /// The next offset to read.
     pub offset: Offset,
-    /// The leader epoch of the last record that was read.
-    pub leader_epoch: LeaderEpoch,
+    /// [`Self::leader_epoch`] or [`Self::mirror_generation`]. No offset has both, and there may be millions.
+    epoch: i32,
     /// The client's own text about the offset.
     pub metadata: Box<str>,
     /// The time of the commit.
@@ -24,11 +24,22 @@ pub(in crate::group) struct Committed {
     /// The topic's id at the time of the commit; zero if unknown.
     pub topic_id: TopicId,
     /// The version of the metadata on which a mirror copied it; -1 if a client committed it. Cut to
-    /// 32 bits, which fill the gap after the leader epoch.
+    /// 32 bits, which fill the gap after the epoch.
     pub mirror_version: i32,
 }
 
 impl Committed {
+    /// The leader epoch of the last record that was read. A mirror copies none: each cluster has its own.
+    pub fn leader_epoch(&self) -> LeaderEpoch {
+        if self.mirror_version < 0 { LeaderEpoch(self.epoch) } else { LeaderEpoch::NONE }
+    }
+
+    /// The group's generation or epoch when a mirror copied it, which is -1 if it had never had members. None if a
+    /// client committed it.
+    pub fn mirror_generation(&self) -> Option<i32> {
+        (self.mirror_version >= 0).then_some(self.epoch)
+    }
+
     pub fn mirror_version_of(value: &OffsetCommitValue) -> i32 {
         i32::try_from(value.mirror_version).unwrap_or(i32::MAX)
     }
@@ -38,7 +49,11 @@ impl From<&OffsetCommitValue> for Committed {
     fn from(value: &OffsetCommitValue) -> Self {
         Self {
             offset: Offset(value.offset),
-            leader_epoch: LeaderEpoch(value.leader_epoch),
+            epoch: if value.mirror_version < 0 {
+                value.leader_epoch
+            } else {
+                value.mirror_generation
+            },
             metadata: Box::from(value.metadata.as_str()),
             committed_at: TimestampMs(value.commit_timestamp),
             expires_at: TimestampMs(value.expire_timestamp),

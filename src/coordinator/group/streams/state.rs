@@ -64,7 +64,7 @@ impl Inputs {
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::group) struct StreamsGroup {
     /// Rises with every change that may change the assignment.
-    pub(super) epoch: i32,
+    pub(in crate::group) epoch: i32,
     pub(super) inputs: Inputs,
     /// The group epoch for which the target assignment was computed.
     pub(super) target_epoch: i32,

@@ -171,6 +171,24 @@ fn a_new_coordinator_writes_the_markers_again() {
 }
 
 #[test]
+fn new_producer_leaves_an_id_that_a_mirrors_source_may_have_and_fences_the_old_one() {
+    let mut bench = Bench::new();
+    let TransactionResponse::Producer(old) = bench.init(None) else { panic!() };
+    let high = ProducerId::BEYOND_SOURCES.0;
+    for (known, fresh, expected) in [
+        (Some(old), high, producer(old.id.0, 1)),
+        (None, 999, producer(old.id.0, 2)),
+        (None, high, producer(high, 0)),
+        (None, high + 1, producer(high, 1)),
+    ] {
+        let fresh = Some(ProducerId(fresh));
+        let body = InitProducer { timeout_ms: TIMEOUT_MS, known, fresh, client: APP.into() };
+        assert_eq!(bench.ask(Command::Init, body), TransactionResponse::Producer(expected));
+    }
+    assert_eq!(bench.init(Some(producer(old.id.0, 2))), refused(ErrorCode::ProducerFenced));
+}
+
+#[test]
 fn exhausted_producer_epoch_gets_a_new_producer_id() {
     let mut bench = Bench::new();
     bench.init(None);

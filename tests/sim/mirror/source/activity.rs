@@ -86,6 +86,8 @@ impl Source {
         let id = pick(&*self.random, &PRODUCERS);
         // Each partition has its own choice, so that a new producer meets the same id in many states.
         let lot = (id / 1_000 + id % 2 + i64::try_from(name.1).unwrap()) % 4;
+        // No real source has the high ids. But they meet those of the producers that begin there after the promotion.
+        let id = id + pick(&*self.random, &[0, self.least_producer_id_there]);
         let producer = ProducerIdAndEpoch::new(id, if lot < 2 { 0 } else { 7 });
         let open = Vec::from_iter(self.partition_mut(name).log.open_transactions());
         match self.random.below(8) {

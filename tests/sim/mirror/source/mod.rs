@@ -83,6 +83,8 @@ pub struct Source {
     /// Each broker that has died: how often, and the time when it is back.
     deaths: BTreeMap<i32, (u64, Duration)>,
     values: u64,
+    /// The first id that the cluster under test gives out since it mirrors.
+    pub least_producer_id_there: i64,
     /// The time when its producers and consumers have all moved.
     pub abandoned_at: Option<Duration>,
     /// Wakes the fetches that wait.
@@ -99,6 +101,7 @@ impl Source {
             groups: BTreeMap::new(),
             deaths: BTreeMap::new(),
             values: 0,
+            least_producer_id_there: 0,
             abandoned_at: None,
             changed: Arc::default(),
         }

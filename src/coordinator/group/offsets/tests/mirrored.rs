@@ -33,12 +33,39 @@ fn mirrored_offset_yields_to_clients_and_to_newer_mirrors_after_a_replay_too() {
 }
 
 #[test]
-fn mirror_leaves_a_group_alone_that_has_or_had_members() {
-    for has_member in [true, false] {
+fn mirror_leaves_a_group_alone_while_it_has_members() {
+    for (has_member, outcome) in [(true, (ErrorCode::NonEmptyGroup.code(), 0)), (false, (0, 1))] {
         let mut bench = Bench::new(GroupConfig::default());
         store(&mut bench, "consumer", has_member);
-        assert_eq!(commit_as(&mut bench, 1, 5), (ErrorCode::NonEmptyGroup.code(), 0));
+        assert_eq!(commit_as(&mut bench, 1, 5), outcome);
     }
+}
+
+#[test]
+fn mirrored_offset_follows_its_source_until_the_group_has_had_members_with_it() {
+    for (is_joined_first, error) in [(true, ErrorCode::None), (false, ErrorCode::NonEmptyGroup)] {
+        let mut bench = Bench::new(GroupConfig::default());
+        for is_commit in [!is_joined_first, is_joined_first] {
+            match is_commit {
+                true => assert_eq!(commit_as(&mut bench, 1, 5), (0, 1)),
+                false => store(&mut bench, "consumer", false),
+            }
+        }
+        bench.machine = bench.replayed();
+        assert_eq!(commit_as(&mut bench, 1, 6).0, error.code());
+    }
+}
+
+#[test]
+fn mirrored_offset_is_kept_although_its_group_has_long_been_empty() {
+    let (mut bench, five_days) =
+        (Bench::new(GroupConfig::default()), Duration::from_secs(5 * 24 * 3_600));
+    store(&mut bench, "consumer", false);
+    bench.pass(five_days);
+    assert_eq!(commit_as(&mut bench, 1, 5), (0, 1));
+    bench.pass(five_days);
+    bench.tick();
+    assert_eq!(bench.offsets().len(), 1);
 }
 
 #[test]
