@@ -5,15 +5,30 @@ use std::time::Duration;
 
 use crate::Server;
 use crate::metrics::MetricsProbe;
+use crate::start::start_error::StartError;
 use ottla_config::BrokerConfig;
 use ottla_controller::lifecycle::BrokerState;
+use ottla_log::OpenError;
 use ottla_net::HostPort;
 use ottla_net::client::{ClientOptions, Connection};
 use ottla_node::seams::Seams;
 use ottla_node::testing::{CONFIG, seams};
+use ottla_types::testing::until;
 
 /// The longest that any step may take, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Waits for the directory's lock: the aborted tasks of a server that has just stopped may still hold it.
+pub async fn start_server(seams: &Seams, config: &str) -> Server {
+    until("the directory's lock", async || {
+        let config = BrokerConfig::load(config, &[], |_| None).unwrap();
+        match Server::start(config, seams.clone()).await {
+            Err(StartError::Directory { error: OpenError::Locked(_), .. }) => None,
+            started => Some(started.unwrap()),
+        }
+    })
+    .await
+}
 
 /// A node that is a whole cluster.
 pub struct Node {
@@ -39,8 +54,7 @@ impl Node {
 
     /// Starts a node with this configuration, and waits until it is in service.
     pub async fn start_from(seams: Seams, config: &str) -> Node {
-        let config = BrokerConfig::load(config, &[], |_| None).unwrap();
-        let server = Server::start(config, seams.clone()).await.unwrap();
+        let server = start_server(&seams, config).await;
         let mut state = server.broker_state().unwrap();
         let running = state.wait_for(|state| matches!(state, BrokerState::Running(_)));
         tokio::time::timeout(PATIENCE, running).await.expect("waited for service").unwrap();

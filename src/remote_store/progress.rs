@@ -9,8 +9,8 @@ use super::store::{StoreError, StoreFuture};
 
 /// Transfers report their progress in pieces of this size, at most.
 pub(super) const PIECE_BYTES: usize = 64 << 10;
-/// Less than this within a timeout is no progress.
-const LEAST_BYTES: usize = 8 << 10;
+/// A slower transfer counts as standing still. Another connection may do better.
+const LEAST_BYTES_PER_SECOND: u64 = 4 << 10;
 
 tokio::task_local! {
     static CURRENT: Progress;
@@ -54,7 +54,7 @@ pub(super) async fn unless_stalled<T>(
     loop {
         match tokio::time::timeout(timeout, &mut request).await {
             Ok(outcome) => return outcome,
-            Err(_) if progress.take() >= LEAST_BYTES => {}
+            Err(_) if progress.take() as u64 > LEAST_BYTES_PER_SECOND * timeout.as_secs() => {}
             Err(_) => {
                 return Err(StoreError::Unavailable(format!(
                     "nothing came within {} s",

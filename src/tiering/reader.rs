@@ -272,7 +272,7 @@ impl RemoteReader {
         let (source, last) = (self.source(readable), chunk.offsets.end.plus(-1));
         let look = || {
             let log = self.check(last)?;
-            let hit = self.cache.chunk(&source, last);
+            let hit = self.cache.chunk_to_search(&source, last);
             let hit = hit.map_err(|miss| self.missed(miss, &source.segment, last))?;
             self.note_success(&log, &hit);
             Ok((hit, chunk.offsets.start.max(log.log_start_offset())..chunk.offsets.end))

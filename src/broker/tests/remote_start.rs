@@ -6,8 +6,7 @@ use super::deleting::{create, fill};
 use super::world::{CONFIG, Node, seams};
 use crate::health::HealthState;
 use crate::metrics::Names;
-use crate::start::server::Server;
-use ottla_config::BrokerConfig;
+use crate::testing::start_server;
 use ottla_node::seams::Seams;
 use ottla_remote_store::{MemoryStore, StoreCondition};
 use ottla_types::testing::until;
@@ -27,8 +26,7 @@ fn with_store(condition: StoreCondition) -> (MemoryStore, Seams) {
 
 /// Returns why a node stops before it serves.
 async fn refusal(seams: &Seams, settings: &str) -> String {
-    let config = BrokerConfig::load(&format!("{CONFIG}{settings}"), &[], |_| None).unwrap();
-    let server = Server::start(config, seams.clone()).await.unwrap();
+    let server = start_server(seams, &format!("{CONFIG}{settings}")).await;
     let reason = tokio::select! {
         biased;
         reason = server.failed() => reason,

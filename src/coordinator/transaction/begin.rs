@@ -79,7 +79,8 @@ fn next(
     } else if let Some(fresh) =
         fresh.filter(|fresh| known.is_none() && leaves_sources(before.producer.id, *fresh))
     {
-        before.rotated(fresh)
+        // With the old id, its producer could pass for one that has missed this response.
+        Transaction { previous_id: ProducerId::NONE, ..before.rotated(fresh) }
     } else {
         let epoch = ProducerEpoch(before.producer.epoch.0 + 1);
         let producer = ProducerIdAndEpoch { epoch, ..before.producer };

@@ -240,7 +240,8 @@ impl Log {
         now: TimestampMs,
     ) {
         let (mut latest, mut end) = (self.epochs.read().latest(), self.log_end_offset());
-        segment.note_write(now);
+        // Not `now`, which may be the cluster's time or a record's.
+        segment.note_write(self.shared.clock.wall());
         for (header, bytes) in batches {
             let continues = |it: EpochStart| {
                 it.epoch == header.partition_leader_epoch && it.start_offset < header.base_offset

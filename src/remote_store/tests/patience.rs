@@ -82,7 +82,7 @@ async fn attempts_are_bounded_and_a_refusal_is_not_repeated() {
 
 #[tokio::test(start_paused = true)]
 async fn slow_request_goes_on_and_one_that_only_trickles_is_given_up() {
-    for (bytes_per_second, seconds, is_ok) in [(2_000, 1_000, true), (10, 10, false)] {
+    for (bytes_per_second, seconds, is_ok) in [(8_000, 1_000, true), (1_000, 10, false)] {
         let request = async move {
             for _ in 0..1_000 {
                 tokio::time::sleep(Duration::from_secs(1)).await;

@@ -90,12 +90,21 @@ impl ChunkCache {
 
     /// The chunk with `offset`. If it is missing, its load begins, and the source's requester is woken at the end.
     pub(super) fn chunk(&self, source: &ObjectSource, offset: Offset) -> Result<Hit, Miss> {
-        self.with_slots(|slots, now| slots.chunk(source, offset, now))
+        self.with_slots(|slots, now| slots.chunk(source, offset, Urgency::Now, now))
+    }
+
+    /// The same for a search by time, which does not wait for slow consumers.
+    pub(super) fn chunk_to_search(
+        &self,
+        source: &ObjectSource,
+        offset: Offset,
+    ) -> Result<Hit, Miss> {
+        self.with_slots(|slots, now| slots.chunk(source, offset, Urgency::Search, now))
     }
 
     /// The same for the object's footer.
     pub(super) fn footer(&self, source: &ObjectSource) -> Result<Arc<Footer>, Miss> {
-        self.with_slots(|slots, now| slots.footer(source, Urgency::Now, now))
+        self.with_slots(|slots, now| slots.footer(source, Urgency::Search, now))
     }
 
     /// Has the chunk with `offset` loaded if there is plenty of room. Returns the offset at which to go on.

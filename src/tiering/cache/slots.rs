@@ -19,7 +19,7 @@ use ottla_types::{Monotonic, Offset, TopicIdPartition};
 /// A chunk is protected for so long after each read.
 pub(super) const IN_USE: Duration = Duration::from_secs(5);
 /// The longest protection of a chunk that a consumer reads through, from the load on.
-pub(super) const LONGEST_READ: Duration = Duration::from_secs(5 * 60);
+pub(super) const LONGEST_READ: Duration = Duration::from_secs(2 * 60);
 /// The longest protection of any other, and the longest pause of that consumer. Clients give up a request after this time, so it also
 /// ends the claims of a load that nobody has requested again, and of a response that is not read.
 pub(super) const LONGEST_TURN: Duration = Duration::from_secs(30);
@@ -86,6 +86,8 @@ pub(super) type Key = (RemoteSegmentId, Option<Offset>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Urgency {
+    /// A search by time waits for it. Its request would fail before a slow consumer is done, so it may take that one's room.
+    Search,
     /// A reader waits for it.
     Now,
     Ahead,
@@ -156,9 +158,9 @@ impl CachedChunk {
         Arc::strong_count(&self.hit.segment) > 1
     }
 
-    fn may_go(&self, now: Monotonic) -> bool {
+    fn may_go(&self, urgency: Urgency, now: Monotonic) -> bool {
         now >= self.protected_until
-            && !self.is_being_consumed(now)
+            && (urgency == Urgency::Search || !self.is_being_consumed(now))
             && (!self.is_held() || now.since(self.used_at) >= LONGEST_TURN)
     }
 }
@@ -239,15 +241,16 @@ impl Slots {
         &mut self,
         source: &ObjectSource,
         offset: Offset,
+        urgency: Urgency,
         now: Monotonic,
     ) -> Result<Hit, Miss> {
         if let Some(cached) = self.cached(source.segment.id, offset) {
             cached.note_read(offset, now);
             return Ok(cached.hit.clone());
         }
-        let footer = self.footer(source, Urgency::Now, now)?;
+        let footer = self.footer(source, urgency, now)?;
         match footer.index.chunks_from(offset).first() {
-            Some(chunk) => Err(self.request(source, Some(chunk), Urgency::Now, now)),
+            Some(chunk) => Err(self.request(source, Some(chunk), urgency, now)),
             None => Err(Miss::Failed(LoadError::Local(format!("it ends before offset {offset}")))),
         }
     }
@@ -373,7 +376,7 @@ impl Slots {
             }
             match (self.begin(key, limits, now, &mut plan), urgency) {
                 (true, _) => {}
-                (false, Urgency::Now) => {
+                (false, Urgency::Search | Urgency::Now) => {
                     plan.pause = Some(LOOK_AGAIN);
                     break;
                 }
@@ -454,10 +457,13 @@ impl Slots {
         });
         let must_shrink = std::mem::take(&mut self.must_shrink);
         let is_due = |it: &CachedChunk| must_shrink || now.since(it.hit.loaded_at) >= LONGEST_KEPT;
-        let due = self.chunks.iter().filter(|(_, it)| is_due(it) && it.may_go(now));
+        let due = self.chunks.iter().filter(|(_, it)| is_due(it) && it.may_go(Urgency::Now, now));
         self.evict(due.map(|(key, _)| *key).collect(), plan);
         // The limit may have been lowered.
-        self.evict(self.victims(self.weight.saturating_sub(limits.cache_bytes), now).0, plan);
+        self.evict(
+            self.victims(self.weight.saturating_sub(limits.cache_bytes), Urgency::Now, now).0,
+            plan,
+        );
     }
 
     /// Begins a queued load. Returns false if there is no room for it.
@@ -493,27 +499,31 @@ impl Slots {
     ) -> bool {
         if urgency == Urgency::Ahead {
             // Half of the cache is left to those who wait.
-            let free = self.chunks.values().filter(|it| it.may_go(now)).map(|it| it.weight);
+            let free =
+                self.chunks.values().filter(|it| it.may_go(urgency, now)).map(|it| it.weight);
             if self.weight - free.sum::<u64>() + weight > cache_bytes / 2 {
                 return false;
             }
         }
         // A chunk that is larger than the cache has it to itself.
         let lacking = (self.weight + weight).saturating_sub(cache_bytes).min(self.weight);
-        let (victims, freed) = self.victims(lacking, now);
+        let (victims, freed) = self.victims(lacking, urgency, now);
         if freed >= lacking {
             self.evict(victims, plan);
         }
         freed >= lacking
     }
 
-    /// The chunks that may go to free `weight`, and their weight, which may be less. Those that nobody holds come first, and
+    /// The chunks that may go to free `weight`, and their weight, which may be less. Those that nobody consumes or holds come first, and
     /// among them the least recently used.
-    fn victims(&self, weight: u64, now: Monotonic) -> (Vec<Key>, u64) {
+    fn victims(&self, weight: u64, urgency: Urgency, now: Monotonic) -> (Vec<Key>, u64) {
         let (mut victims, mut freed) = (Vec::new(), 0);
         if weight > 0 {
-            let mut free: Vec<_> = self.chunks.iter().filter(|(_, it)| it.may_go(now)).collect();
-            free.sort_by_cached_key(|(_, it)| (it.is_held(), it.used_at));
+            let mut free: Vec<_> =
+                self.chunks.iter().filter(|(_, it)| it.may_go(urgency, now)).collect();
+            free.sort_by_cached_key(|(_, it)| {
+                (it.is_being_consumed(now), it.is_held(), it.used_at)
+            });
             for (key, cached) in free {
                 if freed < weight {
                     victims.push(*key);

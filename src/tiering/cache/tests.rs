@@ -216,6 +216,15 @@ async fn consumers_that_work_for_long_between_fetches_keep_their_chunks() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn search_by_time_does_not_wait_for_a_slow_consumer() {
+    let bench = Bench::plain(2, 1);
+    bench.read(0).await.unwrap();
+    let (began, second) = (Instant::now(), Offset(CHUNKS * BATCHES)..Offset(2 * CHUNKS * BATCHES));
+    assert!(bench.reader.max_timestamp_offset(second).await.unwrap().is_some());
+    assert_eq!(began.elapsed().as_secs(), IN_USE.as_secs());
+}
+
+#[tokio::test(start_paused = true)]
 async fn chunk_that_was_read_to_its_end_goes_soon_although_its_reader_never_returns() {
     let bench = Bench::plain(2, 1);
     for offset in 0..BATCHES {

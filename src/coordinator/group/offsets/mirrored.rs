@@ -9,6 +9,7 @@ use crate::group::draft::Draft;
 use crate::group::offsets::store::Committed;
 use crate::group::state::Group;
 use crate::group::stored::OffsetCommitValue;
+use ottla_metadata::MirrorPhase;
 use ottla_types::{ErrorCode, TopicId, TopicPartition};
 
 /// The longest time for which an unchanged offset is not written again. Its retention counts from then.
@@ -48,11 +49,19 @@ pub(super) fn is_news(
     if draft.machine.pending.contains(group, partition) {
         return Err(ErrorCode::NonEmptyGroup);
     }
-    let Some(stored) = draft.machine.offsets.get(group, partition) else { return Ok(true) };
+    let topic_id = TopicId(value.topic_id);
     // The offset of an earlier topic of this name is left over if it had no coordinator at the deletion.
-    if stored.topic_id != TopicId::ZERO && stored.topic_id != TopicId(value.topic_id) {
-        return Ok(true);
-    }
+    let stored = draft.machine.offsets.get(group, partition);
+    let Some(stored) = stored.filter(|it| [TopicId::ZERO, topic_id].contains(&it.topic_id)) else {
+        // The promotion has brought all offsets. This one may have been used since, and deleted on purpose.
+        let is_promoted =
+            matches!(draft.image().mirrors.phase(topic_id), Some(MirrorPhase::Promoted { .. }));
+        return if is_promoted && value.mirror_generation >= 0 {
+            Err(ErrorCode::NonEmptyGroup)
+        } else {
+            Ok(true)
+        };
+    };
     let is_unused = |copied_in| value.mirror_generation < 0 || value.mirror_generation == copied_in;
     if !stored.mirror_generation().is_some_and(is_unused) {
         return Err(ErrorCode::NonEmptyGroup);

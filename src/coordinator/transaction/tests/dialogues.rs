@@ -171,7 +171,7 @@ fn a_new_coordinator_writes_the_markers_again() {
 }
 
 #[test]
-fn new_producer_leaves_an_id_that_a_mirrors_source_may_have_and_fences_the_old_one() {
+fn new_producer_leaves_an_id_that_a_mirrors_source_may_have() {
     let mut bench = Bench::new();
     let TransactionResponse::Producer(old) = bench.init(None) else { panic!() };
     let high = ProducerId::BEYOND_SOURCES.0;
@@ -185,7 +185,26 @@ fn new_producer_leaves_an_id_that_a_mirrors_source_may_have_and_fences_the_old_o
         let body = InitProducer { timeout_ms: TIMEOUT_MS, known, fresh, client: APP.into() };
         assert_eq!(bench.ask(Command::Init, body), TransactionResponse::Producer(expected));
     }
-    assert_eq!(bench.init(Some(producer(old.id.0, 2))), refused(ErrorCode::ProducerFenced));
+}
+
+#[test]
+fn producer_stays_fenced_whatever_epoch_its_successor_with_another_id_has() {
+    let mut bench = Bench::new();
+    let TransactionResponse::Producer(old) = bench.init(None) else { panic!() };
+    let fresh = ProducerId::BEYOND_SOURCES;
+    let body = InitProducer {
+        timeout_ms: TIMEOUT_MS,
+        known: None,
+        fresh: Some(fresh),
+        client: APP.into(),
+    };
+    bench.ask(Command::Init, body);
+    for epoch in 0..3 {
+        assert_eq!(bench.init(Some(old)), refused(ErrorCode::ProducerFenced), "{epoch}");
+        assert_eq!(bench.add(producer(fresh.0, epoch), 0, NEW), TransactionResponse::Done);
+        bench.end(producer(fresh.0, epoch), true, NEW);
+        bench.write_markers();
+    }
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use super::groups::store;
 use super::*;
+use ottla_metadata::{MirrorPhase, MirroredTopic};
 use ottla_types::ErrorCode;
 
 /// Commits `offset` for t-0 of group `g`; as a client if `mirror_version` is -1. Returns the error, and the
@@ -86,4 +87,26 @@ fn mirror_replaces_the_offset_of_an_earlier_topic_of_the_same_name() {
     earlier.topics[0].topic_id = topic_id("earlier");
     bench.commit(9, earlier);
     assert_eq!(commit_as(&mut bench, 1, 5), (0, 1));
+}
+
+#[test]
+fn after_the_promotion_a_deleted_offset_comes_back_only_if_the_group_never_had_members() {
+    for (was_joined, error) in [(false, ErrorCode::None), (true, ErrorCode::NonEmptyGroup)] {
+        let mut bench = Bench::new(GroupConfig::default());
+        let topic = MirroredTopic {
+            source_cluster_id: "old".into(),
+            source_topic: TopicName::new("t"),
+            source_topic_id: None,
+            phase: MirrorPhase::Promoted { ends: Vec::new() },
+            diverged: [].into(),
+        };
+        Arc::make_mut(&mut bench.machine.image)
+            .mirrors
+            .topics
+            .insert(TopicId(topic_id("t")), Arc::new(topic));
+        if was_joined {
+            store(&mut bench, "consumer", false);
+        }
+        assert_eq!(commit_as(&mut bench, 1, 5).0, error.code());
+    }
 }
