@@ -78,7 +78,7 @@ fn with_encryption(
         (None, Some(key)) => Ok(builder.with_sse_kms_encryption(key)),
         (Some("AES256"), Some(_)) => {
             Err("AWS_SERVER_SIDE_ENCRYPTION=AES256 uses no key of KMS: set it to aws:kms, \
-                                          or unset AWS_SSE_KMS_KEY_ID"
+                 or unset AWS_SSE_KMS_KEY_ID"
                 .into())
         }
         (None | Some("AES256" | "aws:kms" | "aws:kms:dsse"), _) => Ok(builder),
