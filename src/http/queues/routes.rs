@@ -125,8 +125,9 @@ pub(super) async fn fetch(
     let user: Arc<str> = rights.principal().into();
     // The response is counted from the moment at which it is returned.
     let (delivery, written) = Delivery::new(node.memory.responses.charge(0));
+    let settings = node.live.current().shares.defaults.for_group(&node.image(), &group);
     let session::Fetched { records: fetched, lock_duration, locks } =
-        session.fetch(&user, limits, written).await?;
+        session.fetch(&user, limits, settings.delivery_count_limit, written).await?;
     let mut fetched = fetched.into_iter();
     let allowed = rights.current();
 

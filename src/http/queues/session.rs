@@ -24,6 +24,8 @@ const JOINING: Duration = Duration::from_secs(5);
 const MIN_WAIT: Duration = Duration::from_millis(100);
 /// The shortest wait after joining: the leaders first have to load the partitions' state.
 const FIRST_WAIT: Duration = Duration::from_millis(500);
+/// A request that has waited for longer may be abandoned, behind a load balancer that keeps its connection open.
+const FRESH: Duration = Duration::from_secs(1);
 /// The time between two looks at what has expired or got lost.
 const TIDYING: Duration = Duration::from_millis(250);
 /// The time between two questions to the leaders whether an unused session still has records out.
@@ -143,10 +145,14 @@ impl Session {
     }
 
     /// Waits for records. They are released again if the sender of `written` is dropped without a word.
+    ///
+    /// A record's last delivery goes only to a fresh request, so that none dies of abandoned ones. Any other ends
+    /// without records then, and its worker comes again.
     pub async fn fetch(
         &self,
         user: &Arc<str>,
         (max_records, wait): (usize, Duration),
+        delivery_count_limit: i16,
         written: oneshot::Receiver<()>,
     ) -> Result<Fetched<'_>, RestError> {
         let deadline = self.now().plus(wait);
@@ -154,8 +160,13 @@ impl Session {
         let wait = deadline.since(self.now()).max(min_wait);
         match &self.member {
             Member::Gateway(gateway) => {
-                let Leased { records, lock_duration, handover } =
+                let Leased { mut records, lock_duration, handover, waited } =
                     gateway.fetch(max_records, wait).await.map_err(|it| self.error(it))?;
+                if waited > FRESH
+                    && records.iter().any(|(_, it)| it.delivery_count >= delivery_count_limit)
+                {
+                    records.clear();
+                }
                 let records = records.into_iter().map(|(it, record)| (receipts::text(&it), record));
                 Ok(Fetched {
                     records: records.collect(),

@@ -131,6 +131,18 @@ async fn record_comes_again_when_its_lock_ends_and_its_old_receipt_is_stale() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn last_delivery_goes_to_no_fetch_that_has_waited_and_may_be_abandoned() {
+    let served = Served::start_with(SMALL).await;
+    let worker = Worker(&served, JSON.to_owned());
+    let configs = [("share.record.lock.duration.ms", "8000"), ("share.delivery.count.limit", "2")];
+    worker.with_queue(&jobs(1), &configs).await;
+    for expected in [&[(0, 1)][..], &[], &[(0, 2)]] {
+        assert_eq!(deliveries(&worker.fetch("").await), expected);
+    }
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn record_that_did_not_fit_into_a_response_counts_no_delivery() {
     let served = Served::start_with(SMALL).await;
     let worker = Worker(&served, JSON.to_owned());

@@ -55,6 +55,8 @@ pub struct Leased {
     pub records: Vec<(Receipt, Delivery)>,
     pub lock_duration: Duration,
     pub handover: Handover,
+    /// How long the fetch had waited when it asked a leader for them.
+    pub waited: Duration,
 }
 
 /// Records on their way to a worker. If it is dropped, they are released, and no delivery is counted.
@@ -107,9 +109,13 @@ impl ShareGateway {
     /// Returns up to `max_records` records as soon as there are any, or none after `wait`. Any number of fetches
     /// may be under way, and each may be dropped.
     pub async fn fetch(&self, max_records: usize, wait: Duration) -> Result<Leased, ClientFailure> {
-        let (deadline, mut late) = (self.now().plus(wait), Late::new());
+        let (began, mut waited) = (self.now(), Duration::ZERO);
+        let (deadline, mut late) = (began.plus(wait), Late::new());
         loop {
             self.member.check()?;
+            if late.is_empty() {
+                waited = self.now().since(began);
+            }
             let mut grants = self.acquire(max_records, deadline, &mut late).await;
             if grants.is_empty() {
                 self.leaders.refusal().map_or(Ok(()), Err)?;
@@ -125,7 +131,7 @@ impl ShareGateway {
             }
             let leased = self.decode(grants).await?;
             if !leased.records.is_empty() || (late.is_empty() && self.now() >= deadline) {
-                return Ok(leased);
+                return Ok(Leased { waited, ..leased });
             }
         }
     }
@@ -182,7 +188,7 @@ impl ShareGateway {
         let Ok(_turn) = timeout(lock_duration / 4, reserving).await else {
             return Ok(Leased::default());
         };
-        let mut leased = Leased { lock_duration, handover: Handover(grants), records: Vec::new() };
+        let mut leased = Leased { lock_duration, handover: Handover(grants), ..Leased::default() };
         let mut room = Room { bytes: self.member.options.max_poll_bytes.max(1), failure: None };
         for grant in &mut leased.handover.0 {
             leased.records.extend(grant.decode(&mut room));
