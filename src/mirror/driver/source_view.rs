@@ -158,8 +158,11 @@ impl SourceView {
         Ok(connection.version_of::<DescribeConfigsRequest>().is_ok())
     }
 
-    /// The settings that are in effect for `topics`.
-    pub async fn settings(&self, topics: &[TopicName]) -> Result<SettingsByTopic, String> {
+    /// The settings that are in effect for `topics`. None if it has no DescribeConfigs.
+    pub async fn settings(&self, topics: &[TopicName]) -> Result<Option<SettingsByTopic>, String> {
+        if !topics.is_empty() && !self.has_settings().await? {
+            return Ok(None);
+        }
         let mut all = SettingsByTopic::new();
         for some in topics.chunks(TOPICS_PER_REQUEST) {
             let request = settings_request(some);
@@ -169,7 +172,7 @@ impl SourceView {
                 all.insert(TopicName::new(&result.resource_name), settings_in(result));
             }
         }
-        Ok(all)
+        Ok(Some(all))
     }
 
     /// The groups of every kind.

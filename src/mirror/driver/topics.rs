@@ -98,25 +98,24 @@ impl MirrorDriver {
         names: &[TopicName],
         findings: &mut TopicFindings,
     ) -> Result<Vec<NewMirroredTopic>, String> {
-        let is_known = names.is_empty() || source.has_settings().await?;
-        let mut settings = source.settings(if is_known { names } else { &[] }).await?;
+        let mut settings = source.settings(names).await?;
         let (config, factor) = (self.live.current(), self.factor_of(mirror));
         let (mut topics, mut refusals) = (Vec::new(), Vec::new());
         for name in names {
             let Some(original) = listing.topics.get(name).filter(|it| it.partitions > 0) else {
                 continue;
             };
-            let configs = match settings.remove(name) {
-                Some(Ok(settings)) => {
+            let configs = match settings.as_mut().map(|all| all.remove(name)) {
+                Some(Some(Ok(settings))) => {
                     let translated = translate(&settings, &config.topic_defaults, factor);
                     findings.left.add(name, &translated);
                     translated.configs()
                 }
-                Some(Err(failure)) => {
+                Some(Some(Err(failure))) => {
                     refusals.push((name.clone(), failure));
                     continue;
                 }
-                None if is_known => continue,
+                Some(None) => continue,
                 None => when_unknown(),
             };
             let (name, partitions) = (name.clone(), original.partitions);
@@ -168,8 +167,7 @@ impl MirrorDriver {
         });
         let names: Vec<TopicName> =
             followed.iter().map(|(_, it)| it.source_topic.clone()).collect();
-        let is_known = !names.is_empty() && source.has_settings().await?;
-        let mut settings = source.settings(if is_known { &names } else { &[] }).await?;
+        let mut settings = source.settings(&names).await?.unwrap_or_default();
         let config = self.live.current();
         let (mut changed, mut refusals) = (Vec::new(), Vec::new());
         for (topic, mirrored) in followed {
