@@ -2,9 +2,9 @@
 //!
 //!     ./scripts/bench.sh access
 //!
-//! There are 10,000 rules: 100 users, each with 99 topics by their names and one by its beginning. A round asks
+//! There are 10,000 ACLs: 100 users, each with 99 topics by their names and one by its beginning. A round asks
 //! for each of 10,000 topics, in turn for one that the user may write to and one that nobody may. That is measured
-//! once more with rules for three ranges of addresses around the client, and 1,000 rules that deny every topic to
+//! once more with ACLs for three ranges of addresses around the client, and 1,000 ACLs that deny every topic to
 //! other ranges.
 #![allow(clippy::unwrap_used)]
 

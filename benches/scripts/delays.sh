@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154 # scripts/bench.sh sources this
 # Delays and the order of keys in a share group. Three brokers, with workers of franz-go. Needs Linux and Go.
 #
-#   memory     a group takes up a backlog of sleepers: the time, the size of its state, and the brokers' memory
+#   memory     a group takes up a backlog of delayed records: the time, the size of its state, and the brokers' memory
 #   lateness   records with delays from 1 s to 30 days fall due: while they are produced, in calm, through kill -9 of their leader,
 #              of their share coordinator, and of all nodes. Then `ottla share-groups --wake` wakes the rest
 #   order      records a second with ottla.share.order=key, beside none

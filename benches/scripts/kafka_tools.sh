@@ -13,7 +13,7 @@ use_jars tests/beside_kafka/pom.xml "$classes/jars"
 javac -d "$classes" -cp "$classes/jars/*" tests/beside_kafka/KafkaTools.java
 export CLASSPATH="$classes:$classes/jars/*"
 
-# Rules of access are only kept with an authorizer. Whoever does not sign in is ANONYMOUS.
+# ACLs are only kept with an authorizer. Whoever does not authenticate is ANONYMOUS.
 export OTTLA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer OTTLA_SUPER_USERS=User:ANONYMOUS
 # One broker: leaders that move would look like differences.
 start_brokers 1

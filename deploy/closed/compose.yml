@@ -1,4 +1,4 @@
-# Three nodes that are closed with TLS, passwords and access rules; docs/installing.md has the steps.
+# Three nodes that are secured with TLS, SASL and ACLs; docs/installing.md has the steps.
 # The host reaches them at localhost:9092, :9093 and :9094, other containers at ottla-1:9092 and so on.
 name: ottla-closed
 

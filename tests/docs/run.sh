@@ -2,7 +2,7 @@
 # Follows the steps of docs/security.md, operations.md, troubleshooting.md and metrics.md with real nodes. Commands and settings
 # are taken from the pages, and a page fails if it has one that nothing follows.
 #
-# Needs openssl. The alarms are tried with Prometheus' promtool, if that is on the PATH. OTTLA names a binary to test instead
+# Needs openssl. The alerts are tried with Prometheus' promtool, if that is on the PATH. OTTLA names a binary to test instead
 # of building one; arguments name the programs to run, without their endings: follow_security, for example.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

@@ -1,4 +1,4 @@
-"""Tries to sign in by PLAIN with a wrong password, again and again at a given rate.
+"""Tries to authenticate by PLAIN with a wrong password, again and again at a given rate.
 
     python3 failing_logins.py PORT LOGINS_PER_SECOND SECONDS
 """

@@ -8,7 +8,7 @@ kind: ServiceMonitor
 metadata: {{- include "ottla.metadata" (list . $cluster.fullname) | nindent 2 }}
     {{- with $monitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
-  # The job is the chart's name, as the alarms in docs/metrics.md expect.
+  # The job is the chart's name, as the alerts in docs/metrics.md expect.
   jobLabel: app.kubernetes.io/name
   selector:
     matchLabels: {{- include "ottla.selector" . | nindent 6 }}
