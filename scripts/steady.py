@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs tests, and runs those that fail twice more, each by itself. Whatever passes both times was unsteady: the run
+"""Runs tests, and runs those that fail twice more, each by itself. Whatever passes both times was flaky: the run
 goes on, and `test.sh` shows it in the end.
 
     steady.py cargo test --locked ARGUMENTS...   the failed tests are those that libtest names
@@ -18,7 +18,7 @@ MOST_REPEATED = 5
 REPEATS = 2
 NAMED_FAILURES = 98
 LIBTEST_FAILED = 101
-# Of what an unsteady test said: the whole is printed where it failed.
+# Of what a flaky test said: the whole is printed where it failed.
 FIRST_LINES, LAST_LINES = 20, 60
 
 
@@ -37,7 +37,7 @@ class Cargo:
     """`cargo test`, which ends a target's output with the arguments that run this target alone."""
 
     def __init__(self, command: list[str]):
-        # Otherwise the targets after an unsteady one would not run at all.
+        # Otherwise the targets after a flaky one would not run at all.
         self.command = [*command[:2], "--no-fail-fast", *command[2:]]
 
     def failures(self, status: int, said: str) -> dict[str, str] | None:
@@ -109,7 +109,7 @@ def main(command: list[str]) -> int:
                 break
         else:
             # What test.sh looks for: this line, and the indented ones below it.
-            print(f"UNSTEADY {test} failed, and passed {REPEATS} times by itself")
+            print(f"FLAKY {test} failed, and passed {REPEATS} times by itself")
             print("".join(f"    {line}\n" for line in shortened(output)), flush=True)
     print("\n".join(still_failed), flush=True)
     return status if still_failed else 0

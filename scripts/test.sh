@@ -7,7 +7,7 @@
 # says so in one line, and is skipped.
 #
 # A test that fails runs twice more, by itself (scripts/steady.py). If it passes both times the run goes on, and shows
-# the test in the end as unsteady: mend such a test before anything else.
+# the test in the end as flaky: fix such a test before anything else.
 #
 #   ./scripts/test.sh changed    the crates that a change touches (scripts/changed.sh)
 #   ./scripts/test.sh            what CI runs: format lint scripts unit exports console kafka java packages cluster clients
@@ -213,20 +213,20 @@ for part in "${parts[@]}"; do
     *) failures+=("$part") ;;
   esac
 done
-# Each unsteady test has a line, and below it, indented, what it said when it failed.
-unsteady=$(cat "$results"/*.log | awk '/^UNSTEADY / { shown = 1; print; next } !/^    / { shown = 0 } shown')
-if [ -n "$unsteady" ]; then
-  say "unsteady: these failed, and passed when they ran again; mend them first"
-  echo "$unsteady"
+# Each flaky test has a line, and below it, indented, what it said when it failed.
+flaky=$(cat "$results"/*.log | awk '/^FLAKY / { shown = 1; print; next } !/^    / { shown = 0 } shown')
+if [ -n "$flaky" ]; then
+  say "flaky: these failed, and passed when they ran again; fix them first"
+  echo "$flaky"
 fi
 # Who sees only the end of all this sees what failed.
 for part in "${failures[@]}"; do
   say "the end of $part, which failed"
   tail -n 50 "$results/$part.log"
 done
-[ ${#failures[@]} -eq 0 ] || grep '^UNSTEADY ' <<<"$unsteady"
+[ ${#failures[@]} -eq 0 ] || grep '^FLAKY ' <<<"$flaky"
 summary="parts in $SECONDS s"
-[ -z "$unsteady" ] || summary+="; $(grep -c '^UNSTEADY ' <<<"$unsteady") unsteady"
+[ -z "$flaky" ] || summary+="; $(grep -c '^FLAKY ' <<<"$flaky") flaky"
 say "$summary${failures[*]:+; failed: ${failures[*]}}"
 echo "$passed passed, ${#failures[@]} failed, $skipped skipped"
 [ ${#failures[@]} -eq 0 ]

@@ -65,9 +65,9 @@ class Steady(unittest.TestCase):
         left = {name: (Path(self.folder.name) / name).read_text() for name in plans}
         return ended.returncode, ended.stdout, left
 
-    def test_only_what_passes_twice_by_itself_is_unsteady(self):
+    def test_only_what_passes_twice_by_itself_is_flaky(self):
         for command, failed in (CARGO, 101), (["./script"], 98):
-            for plans, status, unsteady in [
+            for plans, status, flaky in [
                 ({}, 0, []),
                 ({"one": "fpp"}, 0, ["one"]),
                 # The last is in a target of its own.
@@ -80,9 +80,9 @@ class Steady(unittest.TestCase):
                     ended, said, left = self.play(command, plans)
                     self.assertEqual(ended, status, said)
                     self.assertEqual(set(left.values()) - {""}, set(), "not every run took place")
-                    named = [line for line in said.splitlines() if line.startswith("UNSTEADY ")]
-                    self.assertEqual(len(named), len(unsteady), said)
-                    for name in unsteady:
+                    named = [line for line in said.splitlines() if line.startswith("FLAKY ")]
+                    self.assertEqual(len(named), len(flaky), said)
+                    for name in flaky:
                         self.assertTrue(any(name in line for line in named), said)
                         self.assertIn(f"\n    this is why {name} failed\n", said)
 
@@ -100,17 +100,17 @@ class Steady(unittest.TestCase):
             ended, said, left = self.play(command, dict.fromkeys(TESTS, "fpp"))
             self.assertEqual((ended != 0, set(left.values())), (True, {"pp"}), said)
 
-    def test_the_end_of_all_parts_names_the_unsteady(self):
+    def test_the_end_of_all_parts_names_the_flaky(self):
         cargo = Path(self.folder.name) / "cargo"
-        cargo.write_text("#!/bin/sh\necho before\necho 'UNSTEADY it failed'\necho '    why'\necho after\n")
+        cargo.write_text("#!/bin/sh\necho before\necho 'FLAKY it failed'\necho '    why'\necho after\n")
         cargo.chmod(0o755)
         path = f"{self.folder.name}:{os.environ['PATH']}"
         ended = subprocess.run([SCRIPTS / "test.sh", "format"], env={**os.environ, "PATH": path}, text=True, stdout=subprocess.PIPE)
         cargo.unlink()
         *_, headline, name, why, _, parts, closing = ended.stdout.splitlines()
-        self.assertIn("unsteady", headline)
-        self.assertEqual((name, why), ("UNSTEADY it failed", "    why"))
-        self.assertIn("1 unsteady", parts)
+        self.assertIn("flaky", headline)
+        self.assertEqual((name, why), ("FLAKY it failed", "    why"))
+        self.assertIn("1 flaky", parts)
         self.assertEqual((closing, ended.returncode), ("1 passed, 0 failed, 0 skipped", 0))
 
 

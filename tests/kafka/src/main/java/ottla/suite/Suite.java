@@ -162,7 +162,7 @@ public class Suite {
             Outcome last = repeats.stream().map(again -> again.getOrDefault(first.test(), first)).reduce(Outcome::worse).orElse(first);
             if (last.passed())
                 // test.sh looks for such lines.
-                System.out.println("UNSTEADY " + first.test() + " failed, and passed twice when it ran again\n        " + first.cause());
+                System.out.println("FLAKY " + first.test() + " failed, and passed twice when it ran again\n        " + first.cause());
             else
                 surprises.add(last.kind() + "  " + last.test() + "\n        " + last.cause() + "\n        Mend it, or list it with its reason.");
         }
