@@ -4,6 +4,7 @@
 import collections
 import pathlib
 import re
+import runpy
 import subprocess
 import unittest
 
@@ -65,6 +66,11 @@ class Manual(unittest.TestCase):
         questions = [line.split("\t") for line in lines if not line.startswith("#")]
         unanswered = [question for question, words, piece in questions if not is_answered(words, piece, pages)]
         self.assertFalse(unanswered, "\n" + "\n".join(unanswered))
+
+    def test_the_plot_has_the_figures_of_the_tables(self):
+        plot = runpy.run_path(str(PROJECT / "scripts/plot-benchmarks.py"))["plot"]
+        drawn = plot((PROJECT / "docs/benchmarks.md").read_text())
+        self.assertTrue(drawn == (PROJECT / "docs/benchmarks.svg").read_text(), "run scripts/plot-benchmarks.py")
 
 
 class Checks(unittest.TestCase):
