@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use crate::connection::Peer;
 use crate::error::ApiError;
 use crate::health::is_about_health;
-use crate::memory::delivery::Delivery;
+use crate::memory::delivery::{self, Delivery};
 use crate::memory::pools::{Memory, in_time};
 use crate::memory::upload::Upload;
 use crate::rights::UserRights;
@@ -95,7 +95,7 @@ pub(crate) async fn admit(
         // The response to HEAD has no body, so nothing is delivered.
         let delivery = delivery.filter(|_| method != Method::HEAD);
         let sending = delivery.map(|delivery| delivery.begin(&peer.outbox));
-        Ok(Response::from_parts(head, guarded(body, (reservation, sending)).into()))
+        Ok(delivery::response(head, guarded(body, (reservation, sending))))
     };
     admitted.await.unwrap_or_else(|error| programs::refusal(&method, uri.path(), error))
 }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::memory::delivery::Delivery;
+use crate::memory::delivery::{Delivery, Probing};
 use crate::node::Node;
 use crate::queues::pinned::receipts::{Receipt, stale};
 use crate::queues::receipts;
@@ -128,6 +128,7 @@ pub(super) async fn fetch(
     let settings = node.live.current().shares.defaults.for_group(&node.image(), &group);
     let session::Fetched { records: fetched, lock_duration, locks } =
         session.fetch(&user, limits, settings.delivery_count_limit, written).await?;
+    let is_last = fetched.iter().any(|(_, it)| it.delivery_count >= settings.delivery_count_limit);
     let mut fetched = fetched.into_iter();
     let allowed = rights.current();
 
@@ -154,7 +155,9 @@ pub(super) async fn fetch(
     };
     let mut json = serde_json::to_vec(&fetched).map_err(unwritable)?;
     json.shrink_to_fit();
-    Ok(([(header::CONTENT_TYPE, "application/json")], Extension(delivery), json).into_response())
+    let (headers, probing) =
+        ([(header::CONTENT_TYPE, "application/json")], is_last.then_some(Extension(Probing)));
+    Ok((headers, Extension(delivery), probing, json).into_response())
 }
 
 /// Fails if nothing could ever be fetched, where a member would just wait.

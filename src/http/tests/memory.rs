@@ -54,7 +54,7 @@ impl Served {
     }
 
     /// Sends a request, and reads only the first byte of the response.
-    async fn stall(&self, request: &str) -> TcpStream {
+    pub(super) async fn stall(&self, request: &str) -> TcpStream {
         let socket = TcpSocket::new_v4().unwrap();
         socket.set_recv_buffer_size(4_096).unwrap();
         let mut stream = socket.connect(self.address.to_string().parse().unwrap()).await.unwrap();

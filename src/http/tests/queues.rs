@@ -143,6 +143,29 @@ async fn last_delivery_goes_to_no_fetch_that_has_waited_and_may_be_abandoned() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn last_delivery_does_not_count_if_a_load_balancer_closes_when_the_response_begins() {
+    let served = Served::start_with(SMALL).await;
+    let worker = Worker(&served, JSON.to_owned());
+    worker.with_queue(&jobs(1), &[("share.delivery.count.limit", "2")]).await;
+    assert_eq!(worker.settle("release", &worker.fetch("").await).await.0, 200);
+    let abandon = async || {
+        let mut balancer = served.stall("POST /queues/g/t/fetch").await;
+        let mut start = vec![0; 4096];
+        let length = tokio::io::AsyncReadExt::read(&mut balancer, &mut start).await.unwrap();
+        let start = String::from_utf8_lossy(&start[..length]).into_owned();
+        (!start.contains(r#""records":[]"#)).then_some(())
+    };
+    Polling::every_ms(50).until("a response with the job", abandon).await;
+    let fetch = async || {
+        let response = worker.post("/queues/g/t/fetch", "").await.1;
+        response["records"].as_array().filter(|it| !it.is_empty()).cloned()
+    };
+    let records = Polling::every_ms(50).until("the job to come again", fetch).await;
+    assert_eq!(deliveries(&records), [(0, 2)]);
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn record_that_did_not_fit_into_a_response_counts_no_delivery() {
     let served = Served::start_with(SMALL).await;
     let worker = Worker(&served, JSON.to_owned());
