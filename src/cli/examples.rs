@@ -135,6 +135,11 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
             "ottla mirror verify",
             "ottla mirror promote",
         ],
+        "restore" => &[
+            "ottla restore --from s3://my-bucket/ottla --dry-run",
+            "ottla restore --from s3://my-bucket/ottla",
+            "ottla restore --hand-over",
+        ],
         "remote" => &[
             "ottla remote --describe",
             "ottla remote --describe --objects --topic orders --partitions 0",

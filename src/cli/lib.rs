@@ -5,7 +5,7 @@
 //!   [`streams_groups`], [`producer_perf`], [`consumer_perf`],
 //!   [`metadata_quorum`], [`broker_api_versions`], [`delete_records`], [`get_offsets`], [`groups`],
 //!   [`leader_election`], [`transactions`], [`schemas`], [`features`], [`cluster`], [`dlq`], [`import`], [`dump_log`], [`log_dirs`], [`timeline`],
-//!   [`storage`], [`takeover`], [`mirror`], [`remote`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`kubernetes`], [`completions`], [`manual`]
+//!   [`storage`], [`takeover`], [`mirror`], [`remote`], [`restore`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`kubernetes`], [`completions`], [`manual`]
 //! - [`connection`]: flags that tools have in common; [`search_args`]: those that search records;
 //!   [`known_cluster`]: where replicas lie; [`missing_topic`]: their warning of a missing
 //!   topic; [`examples`]: the end of each command's help; [`kafka_name`]: support for calling tools
@@ -63,6 +63,7 @@ mod producer_perf;
 mod quorum_table;
 mod reassign_partitions;
 mod remote;
+mod restore;
 mod schemas;
 mod search_args;
 mod share_groups;
@@ -157,6 +158,7 @@ enum Command {
     Takeover(takeover::TakeoverArgs),
     Mirror(mirror::MirrorArgs),
     Remote(remote::RemoteArgs),
+    Restore(restore::RestoreArgs),
     Dlq(dlq::DlqArgs),
     Import(import::ImportArgs),
     #[command(alias = "kafka-dump-log")]
@@ -239,6 +241,7 @@ async fn execute(command: Command) -> anyhow::Result<ExitCode> {
         Command::Takeover(args) => takeover::run(&args),
         Command::Mirror(args) => mirror::run(args).await,
         Command::Remote(args) => remote::run(args).await,
+        Command::Restore(args) => restore::run(args).await,
         Command::Dlq(args) => dlq::run(args).await,
         Command::Import(args) => import::run(args).await,
         Command::DumpLog(args) => dump_log::run(&args),

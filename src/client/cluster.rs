@@ -352,6 +352,17 @@ impl Cluster {
         Ok(age.map(|age| (broker.address().clone(), age)))
     }
 
+    /// True for an Ottla that gives a standby its users.
+    pub async fn serves_standbys(&self) -> Result<bool, ClientFailure> {
+        let broker = self.any().await?;
+        match broker.call(&introduction()).await {
+            Ok(response) => Ok(response.serves_standbys),
+            Err(failure) if broker.is_closed() => Err(failure.into()),
+            // Old brokers do not take the question.
+            Err(_) => Ok(false),
+        }
+    }
+
     /// The registered brokers that are not fenced, as seen by the broker that answers.
     pub async fn live_brokers(&self) -> Result<BTreeMap<NodeId, HostPort>, ClientFailure> {
         // An empty list asks for the brokers, but for no topics.

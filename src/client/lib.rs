@@ -14,7 +14,7 @@
 //!   for them
 //! - [`schemas`]: has the schema registry changed
 //! - [`mirrors`]: mirrors of other clusters
-//! - [`remote_logs`]: what lies in remote storage
+//! - [`remote_logs`]: what lies in remote storage; `restore`: has a lost cluster restored from there
 //! - [`timeline`]: the events in the cluster; [`audit`]: the audit log
 //! - [`log_offsets`]: the start and end offsets of logs, and offsets by time; [`log_dirs`]: their
 //!   directories; [`log_sizes`]: their sizes; [`offset_lookups`]: what lies at given offsets
@@ -60,6 +60,7 @@ pub mod properties;
 pub mod reading;
 pub mod reassignments;
 pub mod remote_logs;
+mod restore;
 pub mod schemas;
 pub mod shares;
 pub mod streams;

@@ -269,13 +269,32 @@ pub struct ConsumerOptions {
     pub memory: Option<Arc<ConsumerMemory>>,
 }
 
+impl Default for ConsumerOptions {
+    fn default() -> Self {
+        Self {
+            fetch_min_bytes: 1,
+            fetch_max_wait: Duration::from_millis(500),
+            fetch_max_bytes: 52_428_800,
+            max_partition_fetch_bytes: 1_048_576,
+            is_read_committed: false,
+            reset: Reset::Latest,
+            rack: String::new(),
+            check_crcs: true,
+            retry_backoff: Duration::from_millis(100),
+            memory: None,
+        }
+    }
+}
+
 impl ConsumerOptions {
     pub fn from_properties(properties: &Properties) -> Result<Self, SettingError> {
+        let default = Self::default();
         Ok(Self {
-            fetch_min_bytes: properties.parse("fetch.min.bytes", 1)?,
+            fetch_min_bytes: properties.parse("fetch.min.bytes", default.fetch_min_bytes)?,
             fetch_max_wait: millis(properties, "fetch.max.wait.ms", 500)?,
-            fetch_max_bytes: properties.parse("fetch.max.bytes", 52_428_800)?,
-            max_partition_fetch_bytes: properties.parse("max.partition.fetch.bytes", 1_048_576)?,
+            fetch_max_bytes: properties.parse("fetch.max.bytes", default.fetch_max_bytes)?,
+            max_partition_fetch_bytes: properties
+                .parse("max.partition.fetch.bytes", default.max_partition_fetch_bytes)?,
             is_read_committed: match properties.get("isolation.level").map(str::trim) {
                 None | Some("read_uncommitted") => false,
                 Some("read_committed") => true,

@@ -14,6 +14,7 @@ use crate::options::ConsumerOptions;
 use ottla_net::client::BrokerClient;
 use ottla_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use ottla_protocol::own::search_records::{SearchRecordsRequest, SearchRecordsResponse};
+use ottla_record::{Batch, RecordError};
 use ottla_types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TopicPartition};
 
 /// The longest wait of one fetch for records from remote storage.
@@ -36,7 +37,35 @@ pub struct ReadRecords {
     pub next_offset: Offset,
 }
 
+/// Whole batches of one partition.
+#[derive(Debug, Clone, Default)]
+pub struct ReadBatches {
+    pub batches: Vec<Batch>,
+    /// For a reader of committed records: the aborted transactions among them, with their first offsets.
+    pub aborted: Vec<(ProducerId, Offset)>,
+}
+
 impl Cluster {
+    /// Reads the batch that has `from`, and some that follow. Does not wait for more.
+    pub async fn read_batches(
+        &self,
+        partition: &TopicPartition,
+        from: Offset,
+        is_read_committed: bool,
+    ) -> Result<ReadBatches, ClientFailure> {
+        let options = ConsumerOptions { is_read_committed, ..ConsumerOptions::default() };
+        let Fetched { records, aborted, .. } = self.fetch(partition, from, &options).await?;
+        let mut batches = Vec::new();
+        for batch in ottla_record::batches(&records) {
+            match batch.and_then(|it| it.verify_crc().map(|()| it)) {
+                Ok(batch) => batches.push(batch),
+                Err(RecordError::Incomplete { .. }) => break,
+                Err(error) => return Err(ClientFailure::Batch(format!("{partition}: {error}"))),
+            }
+        }
+        Ok(ReadBatches { batches, aborted })
+    }
+
     /// Reads the first records in `span`, as many as there are and as fit. Does not wait for more.
     pub async fn read_records(
         &self,

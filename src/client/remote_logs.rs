@@ -78,6 +78,24 @@ impl Cluster {
         partitions: &BTreeSet<TopicPartition>,
         patience: Duration,
     ) -> Result<RemoteLogs, ClientFailure> {
+        self.describe_logs(partitions, patience, false).await
+    }
+
+    /// Does the same, with each log's leader epochs and its first object.
+    pub async fn remote_histories(
+        &self,
+        partitions: &BTreeSet<TopicPartition>,
+        patience: Duration,
+    ) -> Result<RemoteLogs, ClientFailure> {
+        self.describe_logs(partitions, patience, true).await
+    }
+
+    async fn describe_logs(
+        &self,
+        partitions: &BTreeSet<TopicPartition>,
+        patience: Duration,
+        with_epochs: bool,
+    ) -> Result<RemoteLogs, ClientFailure> {
         let (mut by_leader, leaderless) = self.by_leader(partitions).await?;
         for broker in self.metadata().brokers.keys() {
             by_leader.entry(*broker).or_default();
@@ -88,9 +106,9 @@ impl Cluster {
         });
         let mut calls = Vec::new();
         for (broker, page) in pages {
-            calls.push(
-                async move { (broker, page, self.page_of_logs(broker, page, patience).await) },
-            );
+            calls.push(async move {
+                (broker, page, self.page_of_logs(broker, page, patience, with_epochs).await)
+            });
         }
         let mut logs = RemoteLogs::default();
         for (broker, page, outcome) in join_all(calls).await {
@@ -106,9 +124,14 @@ impl Cluster {
         broker: NodeId,
         page: &[(TopicPartition, LeaderEpoch)],
         patience: Duration,
+        with_epochs: bool,
     ) -> Result<DescribeRemoteLogsResponse, ClientFailure> {
-        let partitions = page.iter().map(|(name, epoch)| requested(name, *epoch)).collect();
-        let request = DescribeRemoteLogsRequest { partitions };
+        let partitions = page.iter().map(|(name, epoch)| RequestedRemoteLog {
+            with_epochs,
+            max_segments: with_epochs.into(),
+            ..requested(name, *epoch)
+        });
+        let request = DescribeRemoteLogsRequest { partitions: partitions.collect() };
         let call = async {
             let response = self.broker(broker).await?.call_at(VERSION, &request).await?;
             ClientFailure::check(response.error_code, response.error_message.as_deref())?;

@@ -310,6 +310,10 @@ pub static KEYS: &[Key] = key_table! {
         "How much disk holds records that were read back from the store.";
     "ottla.remote.cache.dir" ANY, None, ReadOnly,
         "The directory in which that cache has its folder; the default is the first of log.dirs.";
+    "ottla.remote.manifest.credentials" Boolean, Some("false"), ReadOnly,
+        "Whether the manifest in the store has the users' credentials for SCRAM, so that a restore brings them back. Whoever reads the store can then try to guess the passwords.";
+    "ottla.remote.manifest.interval.ms" Long(100, 86_400_000), Some("60000"), ClusterWide,
+        "How often topics, schemas, ACLs, quotas and groups' offsets are written to the store for ottla restore, while any topic is tiered.";
     "ottla.remote.storage.s3.ca.file" ANY, None, ReadOnly,
         "A PEM file with the CA certificates that are trusted for the S3 server. If not set: AWS_CA_BUNDLE, or else the system CA certificates.";
     "ottla.remote.storage.s3.credentials.file" ANY, None, ReadOnly,

@@ -45,6 +45,10 @@ pub struct RemoteConfig {
     pub cache_bytes: u64,
     /// `ottla.remote.cache.dir`
     pub cache_dir: Option<PathBuf>,
+    /// `ottla.remote.manifest.interval.ms`
+    pub manifest_interval: Duration,
+    /// `ottla.remote.manifest.credentials`
+    pub manifest_has_credentials: bool,
     /// `ottla.remote.sweep.interval.ms`
     pub sweep_interval: Duration,
     /// `rlmm.config.remote.log.metadata.topic.num.partitions`
@@ -86,6 +90,8 @@ pub(super) fn read(review: &mut Review<'_>, roles: Roles, first_log_dir: &Path) 
         follower_starts_at_last_tiered: values.is_true("follower.fetch.last.tiered.offset.enable"),
         cache_bytes: review.number("ottla.remote.cache.bytes"),
         cache_dir: path("ottla.remote.cache.dir"),
+        manifest_interval: review.millis("ottla.remote.manifest.interval.ms"),
+        manifest_has_credentials: values.is_true("ottla.remote.manifest.credentials"),
         sweep_interval: review.millis("ottla.remote.sweep.interval.ms"),
         metadata_partitions: review.number("rlmm.config.remote.log.metadata.topic.num.partitions"),
         metadata_replication_factor: review

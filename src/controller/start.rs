@@ -43,6 +43,7 @@ use crate::voter_notices::VoterNotices;
 use crate::vouching::Vouching;
 use ottla_log::{Log, LogDirectory};
 use ottla_metadata::MetadataSource;
+use ottla_metadata::features::REMOTE_VERSION;
 use ottla_net::transport::Network;
 use ottla_storage::{Disk, Offload, offload};
 use ottla_topic_config::TopicConfig;
@@ -506,7 +507,7 @@ impl Controller {
     async fn watch_sessions(this: std::sync::Weak<Self>, tick: Duration) {
         let mut ticks = tokio::time::interval(tick);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let (mut since_command, mut known_levels) = (Duration::ZERO, [i16::MIN; 2]);
+        let (mut since_command, mut known_levels) = (Duration::ZERO, [i16::MIN; 3]);
         let mut lost = None;
         loop {
             ticks.tick().await;
@@ -514,7 +515,9 @@ impl Controller {
             controller.leadership.tick();
             controller.watch_contact(&mut lost);
             controller.fail_if_restored();
-            let levels = controller.metadata.image().record_levels();
+            let image = controller.metadata.image();
+            let [of_metadata, of_mirrors] = image.record_levels();
+            let levels = [of_metadata, of_mirrors, image.feature_level(REMOTE_VERSION)];
             let before = std::mem::replace(&mut known_levels, levels);
             if levels.iter().zip(&before).any(|(level, before)| level < before) {
                 // A node of an earlier release may be started on this directory next, and the last

@@ -13,7 +13,7 @@ use ottla_node::controller_link::ControllerLink;
 use ottla_protocol::ApiKey;
 
 /// Metadata and StreamsGroupHeartbeat wait only where they create a topic.
-const CHANGING_METADATA: [ApiKey; 20] = [
+const CHANGING_METADATA: [ApiKey; 21] = [
     ApiKey::AddRaftVoter,
     ApiKey::AlterClientQuotas,
     ApiKey::AlterConfigs,
@@ -31,6 +31,7 @@ const CHANGING_METADATA: [ApiKey; 20] = [
     ApiKey::IncrementalAlterConfigs,
     ApiKey::RemoveRaftVoter,
     ApiKey::RenewDelegationToken,
+    ApiKey::RestoreCluster,
     ApiKey::UnregisterBroker,
     ApiKey::UnregisterController,
     ApiKey::UpdateFeatures,

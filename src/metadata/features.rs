@@ -80,9 +80,15 @@ pub const MIRRORS_NEED: i16 = 33;
 /// The first level of [`MIRROR_VERSION`] with stored halts. The first halt sets it, which keeps out nodes of 0.3.0.
 pub const HALTS_ARE_STORED: i16 = 2;
 
+/// The first level of [`MIRROR_VERSION`] with standbys and reversed topics.
+pub const STANDBYS_ARE_STORED: i16 = 2;
+
 /// Tiered storage. It is Ottla's own, and off until the first topic is tiered: so a cluster without
 /// such topics takes nodes of release 0.2.0, which would take records in the store for deleted ones.
 pub const REMOTE_VERSION: &str = "ottla.remote.version";
+
+/// The first level of [`REMOTE_VERSION`] with restored partitions. A restore sets it, which keeps out nodes of 0.3.0.
+pub const RESTORES_ARE_STORED: i16 = 2;
 
 /// The features that Kafka lacks.
 pub const OWN: [&str; 2] = [MIRROR_VERSION, REMOTE_VERSION];
@@ -108,7 +114,10 @@ const METADATA_LEVELS: [(i16, &str); 4] =
 
 /// Every feature, with the levels that this build supports.
 pub fn supported() -> Vec<FeatureRange> {
-    let own = vec![feature(MIRROR_VERSION, 0, HALTS_ARE_STORED), feature(REMOTE_VERSION, 0, 1)];
+    let own = vec![
+        feature(MIRROR_VERSION, 0, HALTS_ARE_STORED),
+        feature(REMOTE_VERSION, 0, RESTORES_ARE_STORED),
+    ];
     [of_kafka(), on_until_stored(), own].concat()
 }
 

@@ -338,6 +338,8 @@ fn golden_of_mirrors() -> Vec<(MetadataRecord, &'static str)> {
         diverged: diverged.iter().copied().map(PartitionId).collect(),
     };
     let topics = vec![topic_id];
+    let truncation =
+        Truncation { offset: Offset(5), saved_end: Offset(9), leader_epoch: LeaderEpoch(2) };
     let records = [
         (
             MirrorRecord::Source(Arc::new(mirror)),
@@ -373,8 +375,55 @@ fn golden_of_mirrors() -> Vec<(MetadataRecord, &'static str)> {
             topic(None, &[3]),
             "0117000000000000000000000000000000001102630274000000000000000000000000000000000100050200000003",
         ),
+        (MirrorRecord::Standby { cluster_id: "c".into() }, "011800026300"),
+        (
+            MirrorRecord::Reversed {
+                topic_id,
+                truncations: Arc::new([(PartitionId(3), truncation)].into()),
+            },
+            "01190000000000000000000000000000000011020000000300000000000000050000000000000009000000020000",
+        ),
     ];
     records.map(|(record, stored)| (MetadataRecord::Mirror(record), stored)).into()
+}
+
+/// The records of `ottla.remote.version`.
+fn golden_of_restores() -> Vec<(MetadataRecord, &'static str)> {
+    let topic_id = TopicId(Uuid::from_u128(0x11));
+    let source = RestoreSource { cluster_id: "c".into(), incarnation: topic_id };
+    let start = RestoredPartition {
+        log_start: Offset(1),
+        end: Offset(9),
+        epochs: vec![(LeaderEpoch(2), Offset(1))],
+        origins: vec![Origin { cluster_id: "c".into(), until_epoch: LeaderEpoch(7) }],
+        aborted: vec![RestoreAbort {
+            producer_id: ProducerId(4),
+            producer_epoch: ottla_types::ProducerEpoch(1),
+            first_offset: Offset(6),
+            marker_offset: Offset(9),
+        }],
+        restored_at: TimestampMs(8),
+    };
+    let partition = TopicIdPartition { topic_id, partition: PartitionId(3) };
+    let records = [
+        (
+            RestoreRecord::State(RestoreState {
+                source,
+                phase: RestorePhase::Finished,
+                reached_by: "n".into(),
+            }),
+            "011a0002630000000000000000000000000000001101026e00",
+        ),
+        (
+            RestoreRecord::Partition(partition, Arc::new(start)),
+            concat!(
+                "011b00000000000000000000000000000000110000000300000000000000010000000000000009",
+                "02000000020000000000000001000202630000000700",
+                "02000000000000000400010000000000000006000000000000000900000000000000000800",
+            ),
+        ),
+    ];
+    records.map(|(record, stored)| (MetadataRecord::Restore(record), stored)).into()
 }
 
 /// A timeline with two events: one with every field set, and one with few.
@@ -457,14 +506,14 @@ fn bytes(hex: &str) -> Bytes {
 
 #[test]
 fn every_record_has_the_bytes_that_it_was_released_with() {
-    let golden = [golden(), golden_of_mirrors()].concat();
+    let golden = [golden(), golden_of_mirrors(), golden_of_restores()].concat();
     for (record, stored) in &golden {
         assert_eq!(hex(&record.encode().unwrap()), *stored, "{record:?}");
         assert_eq!(MetadataRecord::decode(bytes(stored)).unwrap(), *record);
     }
     let mut types: Vec<u32> = golden.iter().map(|(record, _)| record.type_id()).collect();
     types.dedup();
-    assert_eq!(types, (1..=23).collect::<Vec<_>>());
+    assert_eq!(types, (1..=27).collect::<Vec<_>>());
 }
 
 #[test]
@@ -504,7 +553,7 @@ fn records_and_causes_wait_for_the_level_that_they_were_released_with() {
 fn unknown_record_type_or_version_is_a_descriptive_error() {
     for (stored, message) in [
         ("020500", "metadata record with frame version 2"),
-        ("011800", "metadata record of unknown type 24: this node is too old"),
+        ("011c00", "metadata record of unknown type 28: this node is too old"),
         ("010501", "metadata record of type 5 in unknown version 1: this node is too old"),
         ("0105", "metadata record is corrupt"),
         ("010a000266000200ff", "metadata record has 1 bytes too many"),
@@ -524,7 +573,7 @@ fn unknown_tagged_field_of_a_record_is_skipped() {
 
 #[test]
 fn any_truncation_of_a_record_is_an_error() {
-    for (_, stored) in [golden(), golden_of_mirrors()].concat() {
+    for (_, stored) in [golden(), golden_of_mirrors(), golden_of_restores()].concat() {
         for end in (0..stored.len()).step_by(2) {
             assert!(MetadataRecord::decode(bytes(&stored[..end])).is_err());
         }

@@ -11,13 +11,13 @@ use uuid::Uuid;
 use crate::done_commands::DoneCommands;
 use crate::features::{
     self, ACCESS_IS_STORED, BALANCE_IS_STORED, CORDONS_ARE_STORED, ELIGIBLE_LEADER_REPLICAS,
-    KRAFT_LEVEL, KRAFT_VERSION, METADATA_VERSION, MIRROR_VERSION, SHARE_VERSION, STREAMS_VERSION,
-    unset_level,
+    KRAFT_LEVEL, KRAFT_VERSION, METADATA_VERSION, MIRROR_VERSION, REMOTE_VERSION,
+    RESTORES_ARE_STORED, SHARE_VERSION, STANDBYS_ARE_STORED, STREAMS_VERSION, unset_level,
 };
 use crate::timeline::{Observed, Occasion, Timeline};
 use crate::{
     Access, Balancing, BrokerRegistration, Cause, ConfigMap, ConfigResource, DoneCommand,
-    MetadataRecord, MirrorRecord, Mirrors, Partition, Topic,
+    MetadataRecord, MirrorRecord, Mirrors, Partition, Restored, Topic,
 };
 use ottla_types::{
     BrokerEpoch, DirectoryId, NodeId, Offset, PartitionId, ProducerId, TopicId, TopicName,
@@ -57,6 +57,7 @@ pub struct Image {
     /// How far the cluster is with balancing and healing itself.
     pub balancing: Arc<Balancing>,
     pub mirrors: Mirrors,
+    pub restored: Restored,
     /// The events of the cluster. Only [`Image::apply_decided`] adds new ones.
     pub timeline: Timeline,
 }
@@ -114,6 +115,7 @@ impl Default for Image {
             access: Arc::default(),
             balancing: Arc::default(),
             mirrors: Mirrors::default(),
+            restored: Restored::default(),
             timeline: Timeline::default(),
         }
     }
@@ -216,12 +218,12 @@ impl Image {
 
     /// True if every node that the cluster takes at its present levels knows the record.
     pub fn allows(&self, record: &MetadataRecord) -> bool {
-        let mirror_level = match record {
-            MetadataRecord::Mirror(record) => record.since_level(),
-            _ => 0,
+        let is_on = match record {
+            MetadataRecord::Mirror(it) => it.since_level() <= self.feature_level(MIRROR_VERSION),
+            MetadataRecord::Restore(_) => RESTORES_ARE_STORED <= self.feature_level(REMOTE_VERSION),
+            _ => true,
         };
-        record.since_level() <= self.metadata_level()
-            && mirror_level <= self.feature_level(MIRROR_VERSION)
+        is_on && record.since_level() <= self.metadata_level()
     }
 
     /// The next producer id for brokers that do not know where mirrored records end. They would take a
@@ -436,6 +438,7 @@ impl Image {
             MetadataRecord::Access(record) => Arc::make_mut(&mut self.access).apply(record),
             MetadataRecord::Balancing(balancing) => self.balancing = Arc::clone(balancing),
             MetadataRecord::Mirror(record) => self.put_mirror(record)?,
+            MetadataRecord::Restore(record) => self.restored.apply(record),
         }
         Ok(())
     }
@@ -459,6 +462,12 @@ impl Image {
         };
         if name == MIRROR_VERSION && level == 0 {
             self.mirrors = Mirrors::default();
+        }
+        if name == MIRROR_VERSION && level < STANDBYS_ARE_STORED {
+            self.mirrors.forget_standbys();
+        }
+        if name == REMOTE_VERSION && level < RESTORES_ARE_STORED {
+            self.restored = Restored::default();
         }
         if name == METADATA_VERSION {
             self.timeline.limit_to(level);

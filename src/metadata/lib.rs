@@ -4,9 +4,10 @@
 //! - `broker`, `topic`, `partition`, `config`: the parts of the image; `access`: its ACLs, SCRAM
 //!   credentials, quotas and delegation tokens
 //! - `mirror`: the clusters from which topics are mirrored, and these topics
+//! - `restore`: the partitions that were restored from a lost cluster's objects
 //! - [`features`]: the feature levels that this build supports, and what each `metadata.version` allows
 //! - `record`, `cause`: the facts that change an image, and their causes
-//! - `stored`, `stored_access`, `stored_balancing`, `stored_mirror`, `stored_messages`: records as
+//! - `stored`, `stored_access`, `stored_balancing`, `stored_mirror`, `stored_restore`, `stored_messages`: records as
 //!   bytes; `golden`: tests of the bytes that were released
 //! - `snapshot`: an image as records; `check`: an image's invariants
 //! - [`timeline`]: the events of the cluster, in order, with their causes
@@ -50,6 +51,7 @@ pub mod placement;
 pub mod plan;
 mod record;
 pub mod remote_topic;
+mod restore;
 pub mod share_settings;
 mod snapshot;
 pub mod spread;
@@ -58,6 +60,7 @@ mod stored_access;
 mod stored_balancing;
 mod stored_messages;
 mod stored_mirror;
+mod stored_restore;
 pub mod streams_settings;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
@@ -79,10 +82,15 @@ pub use done_commands::DoneCommand;
 pub use image::{ApplyError, Image};
 pub use mirror::{
     Mirror, MirrorPhase, MirrorRecord, MirroredTopic, Mirrors, NamePatterns, SourceConnection,
+    Truncation, Truncations,
 };
 pub use ottla_security::SecurityProtocol;
 pub use partition::{LeaderRecoveryState, Partition};
 pub use record::MetadataRecord;
+pub use restore::{
+    Origin, RestoreAbort, RestorePhase, RestoreRecord, RestoreSource, RestoreState, Restored,
+    RestoredPartition,
+};
 pub use stored_messages::RecordError;
 pub use topic::Topic;
 

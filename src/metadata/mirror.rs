@@ -8,8 +8,8 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
-use crate::features::HALTS_ARE_STORED;
-use ottla_types::{Offset, PartitionId, TopicId, TopicName};
+use crate::features::{HALTS_ARE_STORED, STANDBYS_ARE_STORED};
+use ottla_types::{LeaderEpoch, Offset, PartitionId, TopicId, TopicName};
 
 /// All mirrors of a cluster. `Image::mirrors`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -22,6 +22,23 @@ pub struct Mirrors {
     last: OrdSet<TopicId>,
     /// The patterns that a source's topics no longer include, since the promotion of all. Never empty sets.
     former: OrdMap<String, BTreeSet<String>>,
+    /// The sources whose ACLs, quotas, users and settings of groups are copied too. A promotion ends that.
+    standbys: OrdSet<String>,
+    /// The topics that were this cluster's own before they were mirrored (rule `reversal`).
+    reversed: OrdMap<TopicId, Arc<Truncations>>,
+}
+
+pub type Truncations = BTreeMap<PartitionId, Truncation>;
+
+/// The records of a reversed partition that its source lacks. No later leader keeps them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Truncation {
+    /// The first of them.
+    pub offset: Offset,
+    /// The operator has a copy of those below this offset.
+    pub saved_end: Offset,
+    /// The last epoch in which a leader had them.
+    pub leader_epoch: LeaderEpoch,
 }
 
 /// One source cluster.
@@ -77,6 +94,7 @@ pub struct MirroredTopic {
 /// | `Sealing` | `Sealing` | it is forced, which makes a new seal |
 /// | `Sealing`, not forced | `Mirroring` | the source has got more records, or the promotion took too long |
 /// | `Sealing` | `Promoted` | every leader has reported its end |
+/// | `Promoted`, or never mirrored | `Mirroring` | the topic is reversed |
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MirrorPhase {
     /// The leaders fetch from the source.
@@ -124,6 +142,10 @@ pub enum MirrorRecord {
     /// Topics are promoted, each with the ends of its partitions. Their names join those that their
     /// mirror excludes: one that is deleted here must not come back.
     Promoted { topics: Vec<(TopicId, Vec<Offset>)> },
+    /// This cluster has become a source's standby.
+    Standby { cluster_id: String },
+    /// A topic is reversed. Each new truncation repeats the record.
+    Reversed { topic_id: TopicId, truncations: Arc<Truncations> },
 }
 
 impl Mirrors {
@@ -145,6 +167,29 @@ impl Mirrors {
     pub fn mirrored_end(&self, topic: TopicId, partition: PartitionId) -> Option<Offset> {
         let MirrorPhase::Promoted { ends } = self.phase(topic)? else { return None };
         ends.get(usize::try_from(partition.0).ok()?).copied()
+    }
+
+    pub fn is_standby_of(&self, source_cluster_id: &str) -> bool {
+        self.standbys.contains(source_cluster_id)
+    }
+
+    /// None unless the topic is reversed.
+    pub fn truncations(&self, topic: TopicId) -> Option<&Truncations> {
+        self.reversed.get(&topic).map(|it| &**it)
+    }
+
+    /// True from a topic's reversal until its promotion.
+    pub fn is_reversing(&self, topic: TopicId) -> bool {
+        self.reversed.contains_key(&topic) && self.is_read_only(topic)
+    }
+
+    /// True while a node of 0.3.0 would miss something of a standby or a reversal.
+    pub fn has_standbys(&self) -> bool {
+        !self.standbys.is_empty() || self.reversed.keys().any(|id| self.is_read_only(*id))
+    }
+
+    pub(super) fn forget_standbys(&mut self) {
+        (self.standbys, self.reversed) = Default::default();
     }
 
     /// The topics of one source, in any phase.
@@ -179,6 +224,7 @@ impl Mirrors {
             MirrorRecord::SourceRemoved { cluster_id } => {
                 self.sources.remove(cluster_id);
                 self.former.remove(cluster_id);
+                self.standbys.remove(cluster_id);
             }
             MirrorRecord::Topic {
                 topic_id,
@@ -212,6 +258,11 @@ impl Mirrors {
             MirrorRecord::Promoted { topics } => {
                 topics.iter().try_for_each(|(id, ends)| self.promote(*id, ends))?;
             }
+            MirrorRecord::Standby { cluster_id } => _ = self.standbys.insert(cluster_id.clone()),
+            MirrorRecord::Reversed { topic_id, truncations } => {
+                self.topics.get(topic_id).ok_or(*topic_id)?;
+                self.reversed.insert(*topic_id, Arc::clone(truncations));
+            }
         }
         Ok(())
     }
@@ -223,6 +274,7 @@ impl Mirrors {
 
     pub(super) fn remove_topic(&mut self, id: TopicId) {
         self.topics.remove(&id);
+        self.reversed.remove(&id);
         self.last.remove(&id);
     }
 
@@ -235,6 +287,7 @@ impl Mirrors {
     fn promote(&mut self, id: TopicId, ends: &[Offset]) -> Result<(), TopicId> {
         let topic = Arc::make_mut(self.topics.get_mut(&id).ok_or(id)?);
         topic.diverged.clear();
+        self.standbys.remove(&topic.source_cluster_id);
         if let Some(mirror) = self.sources.get_mut(&topic.source_cluster_id) {
             let patterns = &mut Arc::make_mut(mirror).topics;
             patterns.excluded.insert(topic.source_topic.to_string());
@@ -259,7 +312,10 @@ impl Mirrors {
                     Some(MirrorRecord::Promoted { topics: vec![(topic_id, ends)] })
                 }
             };
-            [topic.to_record(topic_id)].into_iter().chain(phase)
+            let reversed = self.reversed.get(&topic_id).cloned();
+            let reversed =
+                reversed.map(|truncations| MirrorRecord::Reversed { topic_id, truncations });
+            [topic.to_record(topic_id)].into_iter().chain(phase).chain(reversed)
         });
         // Former patterns have no field. They are those that a source's next record takes away.
         let sources = self.sources.values().flat_map(|mirror| {
@@ -270,7 +326,9 @@ impl Mirrors {
             });
             earlier.into_iter().chain([Arc::clone(mirror)])
         });
-        topics.chain(sources.map(MirrorRecord::Source))
+        let standbys =
+            self.standbys.iter().map(|id| MirrorRecord::Standby { cluster_id: id.clone() });
+        topics.chain(sources.map(MirrorRecord::Source)).chain(standbys)
     }
 }
 
@@ -279,6 +337,7 @@ impl MirrorRecord {
     pub fn since_level(&self) -> i16 {
         match self {
             MirrorRecord::Topic { diverged, .. } if !diverged.is_empty() => HALTS_ARE_STORED,
+            MirrorRecord::Standby { .. } | MirrorRecord::Reversed { .. } => STANDBYS_ARE_STORED,
             _ => 1,
         }
     }

@@ -9,7 +9,7 @@ use crate::features::{
 use crate::timeline::Timeline;
 use crate::{
     AccessRecord, Balancing, BrokerRegistration, Cause, ConfigResource, DoneCommand, MirrorRecord,
-    Partition,
+    Partition, RestoreRecord,
 };
 use ottla_types::{BrokerEpoch, NodeId, Offset, PartitionId, ProducerId, TopicId, TopicName};
 
@@ -97,6 +97,8 @@ pub enum MetadataRecord {
     Balancing(Arc<Balancing>),
     /// A mirror or a mirrored topic has changed. Written only while `ottla.mirror.version` is on.
     Mirror(MirrorRecord),
+    /// A step of a restore. Written only at level 2 of `ottla.remote.version`.
+    Restore(RestoreRecord),
 }
 
 impl MetadataRecord {
@@ -117,6 +119,7 @@ impl MetadataRecord {
             | Self::Config { .. }
             | Self::ProducerIds { .. }
             | Self::Feature { .. }
+            | Self::Restore(_)
             | Self::CommandDone(_) => OLDEST_METADATA_LEVEL,
             Self::Access(_) => ACCESS_IS_STORED,
             Self::Balancing(_) => BALANCE_IS_STORED,

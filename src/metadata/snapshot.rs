@@ -53,6 +53,7 @@ impl Image {
             records.push(MetadataRecord::Balancing(Arc::clone(&self.balancing)));
         }
         records.extend(self.mirrors.to_records().map(MetadataRecord::Mirror));
+        records.extend(self.restored.to_records().map(MetadataRecord::Restore));
         records.extend(self.done_commands.iter().cloned().map(MetadataRecord::CommandDone));
         records
     }

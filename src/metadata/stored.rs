@@ -14,7 +14,8 @@ use crate::stored_messages::{
 use crate::timeline::{Event, Timeline};
 use crate::{
     AccessRecord, BrokerRegistration, Cause, ConfigResource, DoneCommand, Endpoint, FeatureRange,
-    LeaderRecoveryState, MetadataRecord, Partition, SecurityProtocol,
+    LeaderRecoveryState, MetadataRecord, Partition, RestoreRecord, SecurityProtocol,
+    stored_restore,
 };
 use crate::{stored_access, stored_balancing, stored_mirror};
 use ottla_protocol::own::describe_timeline::TimelineEvent;
@@ -48,6 +49,8 @@ impl MetadataRecord {
             Self::Access(AccessRecord::Notice(_)) => 15,
             Self::Balancing(_) => 16,
             Self::Mirror(record) => stored_mirror::type_id(record),
+            Self::Restore(RestoreRecord::State(_)) => 26,
+            Self::Restore(RestoreRecord::Partition(..)) => 27,
         }
     }
 
@@ -123,6 +126,7 @@ impl MetadataRecord {
             Self::Access(record) => stored_access::store(record, w),
             Self::Balancing(balancing) => stored_balancing::store(balancing, w),
             Self::Mirror(record) => stored_mirror::store(record, w),
+            Self::Restore(record) => stored_restore::store(record, w),
         }?;
         Ok(writer.into_bytes())
     }
@@ -138,7 +142,7 @@ impl MetadataRecord {
             return Err(RecordError::UnknownFrame(frame));
         }
         let kind = reader.unsigned_varint()?;
-        if !(1..=23).contains(&kind) {
+        if !(1..=27).contains(&kind) {
             return Err(RecordError::UnknownType(kind));
         }
         let version = reader.unsigned_varint()?;
@@ -213,7 +217,9 @@ fn read_body(kind: u32, r: &mut Reader) -> Result<MetadataRecord, RecordError> {
         }
         11..=15 => MetadataRecord::Access(stored_access::load(kind, r)?),
         16 => MetadataRecord::Balancing(Arc::new(stored_balancing::load(r)?)),
-        17..=23 => MetadataRecord::Mirror(stored_mirror::load(kind, r)?),
+        17..=25 => MetadataRecord::Mirror(stored_mirror::load(kind, r)?),
+        26 => MetadataRecord::Restore(stored_restore::load_state(r)?),
+        27 => MetadataRecord::Restore(stored_restore::load_partition(r)?),
         other => return Err(RecordError::UnknownType(other)),
     })
 }

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use crate::stored_messages::{RecordError, owned, text, unknown};
-use crate::{Mirror, MirrorRecord, NamePatterns, SourceConnection};
+use crate::{Mirror, MirrorRecord, NamePatterns, SourceConnection, Truncation};
 use ottla_protocol::{EncodeError, Message, Reader, Str, Writer};
-use ottla_types::{Offset, PartitionId, TopicId, TopicName};
+use ottla_types::{LeaderEpoch, Offset, PartitionId, TopicId, TopicName};
 
 ottla_protocol::message! {
     /// A client's setting.
@@ -77,6 +77,25 @@ ottla_protocol::message! {
     pub message StoredPromoted (flexible 0) {
         topics: Vec<StoredMirroredEnds> [0..];
     }
+
+    /// Type 24: this cluster is a source's standby.
+    pub message StoredStandby (flexible 0) {
+        cluster_id: Str [0..];
+    }
+
+    /// The records that a reversed partition gives up.
+    pub struct StoredTruncation {
+        partition: i32 [0..];
+        offset: i64 [0..];
+        saved_end: i64 [0..];
+        leader_epoch: i32 [0..];
+    }
+
+    /// Type 25: a topic is reversed.
+    pub message StoredReversed (flexible 0) {
+        topic_id: Uuid [0..];
+        truncations: Vec<StoredTruncation> [0..];
+    }
 }
 
 pub(super) fn type_id(record: &MirrorRecord) -> u32 {
@@ -89,6 +108,8 @@ pub(super) fn type_id(record: &MirrorRecord) -> u32 {
         MirrorRecord::Sealed { .. } => 20,
         MirrorRecord::Resumed { .. } => 21,
         MirrorRecord::Promoted { .. } => 22,
+        MirrorRecord::Standby { .. } => 24,
+        MirrorRecord::Reversed { .. } => 25,
     }
 }
 
@@ -130,6 +151,18 @@ pub(super) fn store(record: &MirrorRecord, w: &mut Writer) -> Result<(), EncodeE
             });
             StoredPromoted { topics: topics.collect() }.encode(w, 0)
         }
+        MirrorRecord::Standby { cluster_id } => {
+            StoredStandby { cluster_id: text(cluster_id) }.encode(w, 0)
+        }
+        MirrorRecord::Reversed { topic_id, truncations } => {
+            let truncations = truncations.iter().map(|(partition, it)| StoredTruncation {
+                partition: partition.0,
+                offset: it.offset.0,
+                saved_end: it.saved_end.0,
+                leader_epoch: it.leader_epoch.0,
+            });
+            StoredReversed { topic_id: topic_id.0, truncations: truncations.collect() }.encode(w, 0)
+        }
     }
 }
 
@@ -166,6 +199,17 @@ pub(super) fn load(kind: u32, r: &mut Reader) -> Result<MirrorRecord, RecordErro
             let topics =
                 stored.map(|it| (TopicId(it.topic_id), it.ends.into_iter().map(Offset).collect()));
             MirrorRecord::Promoted { topics: topics.collect() }
+        }
+        24 => MirrorRecord::Standby { cluster_id: owned(&StoredStandby::decode(r, 0)?.cluster_id) },
+        25 => {
+            let stored = StoredReversed::decode(r, 0)?;
+            let truncations = stored.truncations.iter().map(|it| {
+                let (offset, saved_end) = (Offset(it.offset), Offset(it.saved_end));
+                let leader_epoch = LeaderEpoch(it.leader_epoch);
+                (PartitionId(it.partition), Truncation { offset, saved_end, leader_epoch })
+            });
+            let truncations = Arc::new(truncations.collect());
+            MirrorRecord::Reversed { topic_id: TopicId(stored.topic_id), truncations }
         }
         other => return Err(RecordError::UnknownType(other)),
     })

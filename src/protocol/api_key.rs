@@ -141,6 +141,7 @@ api_keys! {
     10015 ConfirmLeadership;
     10016 AppendAuditEvents;
     10017 AcknowledgeReceipts;
+    10018 RestoreCluster;
 }
 
 impl ApiKey {

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use super::paging::{below, join};
 use super::progress::unless_stalled;
 use super::settings::StoreUrl;
-use super::store::{Listing, ObjectStore, StoreError, StoreFuture};
+use super::store::{ListedObject, Listing, ObjectStore, StoreError, StoreFuture};
 use ottla_types::Random;
 use ottla_types::remote::ObjectKey;
 
@@ -50,6 +50,19 @@ pub struct StoreCounts {
 /// Picks the count to which a request belongs.
 type Counter = fn(&mut StoreCounts) -> &mut u64;
 
+/// The cluster in whose folder an object lies, if that is not this one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Owner {
+    pub cluster_id: String,
+    /// False while that cluster may still need the object.
+    pub has_handed_over: bool,
+}
+
+/// Knows the objects that a restore has found in other clusters' folders.
+pub trait Owners: Send + Sync + std::fmt::Debug {
+    fn owner_of(&self, key: &ObjectKey) -> Option<Owner>;
+}
+
 /// One cluster's objects in a store. A call tries a few times while the store is unavailable or reports a conflict, and then
 /// returns the last error.
 #[derive(Debug)]
@@ -58,7 +71,8 @@ pub struct Bucket {
     url: StoreUrl,
     folder: OnceLock<String>,
     random: Arc<dyn Random>,
-    counts: Mutex<StoreCounts>,
+    counts: Arc<Mutex<StoreCounts>>,
+    owners: OnceLock<Arc<dyn Owners>>,
 }
 
 impl Bucket {
@@ -68,12 +82,36 @@ impl Bucket {
     pub const OWNERS: &str = "owners";
 
     pub fn new(store: Arc<dyn ObjectStore>, url: StoreUrl, random: Arc<dyn Random>) -> Bucket {
-        Bucket { store, url, folder: OnceLock::new(), random, counts: Mutex::default() }
+        let (folder, counts, owners) = Default::default();
+        Bucket { store, url, folder, random, counts, owners }
+    }
+
+    /// The same store, below another cluster's folder. Its requests count here.
+    pub fn of_cluster(&self, cluster_id: &str) -> Bucket {
+        let other =
+            Bucket::new(Arc::clone(&self.store), self.url.clone(), Arc::clone(&self.random));
+        other.set_cluster_id(cluster_id);
+        Bucket { counts: Arc::clone(&self.counts), ..other }
+    }
+
+    pub fn set_owners(&self, owners: Arc<dyn Owners>) {
+        self.owners.get_or_init(|| owners);
+    }
+
+    /// False for an object of a cluster that may still live.
+    pub fn may_remove(&self, key: &ObjectKey) -> bool {
+        self.owner_of(key).is_none_or(|it| it.has_handed_over)
+    }
+
+    /// The ids of the clusters that have a folder in the store.
+    pub async fn clusters(&self) -> Result<Vec<String>, StoreError> {
+        let folders = self.of_cluster("").list_all("").await?.1;
+        Ok(folders.iter().map(|it| percent_decode_str(it).decode_utf8_lossy().into()).collect())
     }
 
     /// Names the cluster's folder, once. A new node learns the id late; until then the store is unavailable.
     pub fn set_cluster_id(&self, cluster_id: &str) {
-        self.folder.get_or_init(|| utf8_percent_encode(cluster_id, ESCAPED_IN_FOLDERS).to_string());
+        self.folder.get_or_init(|| folder_of(cluster_id));
     }
 
     pub fn url(&self) -> &StoreUrl {
@@ -147,6 +185,10 @@ impl Bucket {
 
     /// Removes what there is of an object. The abort comes first, so that no completion can follow the deletion.
     pub async fn remove(&self, key: &ObjectKey, upload_id: Option<&str>) -> Result<(), StoreError> {
+        if !self.may_remove(key) {
+            let reason = "it is of the cluster that this one was restored from, until `ottla restore --hand-over`";
+            return Err(StoreError::Refused(reason.to_owned()));
+        }
         let key = self.whole(key)?;
         if let Some(upload_id) = upload_id {
             self.request_removal(|| self.store.abort_upload(&key, upload_id)).await?;
@@ -161,10 +203,18 @@ impl Bucket {
 
     /// Reads exactly these bytes. A range beyond the object's end is refused.
     pub async fn read(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
+        self.read_whole(self.whole(key)?, range).await
+    }
+
+    /// Reads a small object that a listing has shown.
+    pub async fn read_listed(&self, object: &ListedObject) -> Result<Bytes, StoreError> {
+        self.read_whole(join(self.folder()?, &object.key), 0..object.size_bytes).await
+    }
+
+    async fn read_whole(&self, key: String, range: Range<u64>) -> Result<Bytes, StoreError> {
         if range.is_empty() {
             return Ok(Bytes::new());
         }
-        let key = self.whole(key)?;
         let timeout = timeout_for(range.end - range.start, SLOWEST_BYTES_PER_SECOND);
         let send = || self.store.read(&key, range.clone());
         let bytes = self.request(|counts| &mut counts.gets, timeout, send).await?;
@@ -181,6 +231,23 @@ impl Bucket {
         Ok(below(top, listing))
     }
 
+    /// Lists all pages of a folder: its objects and its folders.
+    pub async fn list_all(
+        &self,
+        folder: &str,
+    ) -> Result<(Vec<ListedObject>, Vec<String>), StoreError> {
+        let (mut objects, mut folders, mut page) = (Vec::new(), Vec::new(), None);
+        loop {
+            let listing = self.list(folder, page).await?;
+            objects.extend(listing.objects);
+            folders.extend(listing.folders);
+            page = listing.next_page;
+            if page.is_none() {
+                return Ok((objects, folders));
+            }
+        }
+    }
+
     /// The folder in which a data directory and its copies leave their markers. It has the cluster's id in its name,
     /// so markers do not count in a folder that was copied for another cluster.
     pub fn marker_folder(&self, directory: impl Display) -> Result<String, StoreError> {
@@ -194,7 +261,8 @@ impl Bucket {
         let upload_id = self.request(puts, TIMEOUT, || self.store.begin_upload(&key)).await?;
         let writing = async {
             let send = || self.store.upload_part(&key, &upload_id, 0, content.clone());
-            let tag = self.request(puts, TIMEOUT, send).await?;
+            let timeout = timeout_for(content.len() as u64, SLOWEST_BYTES_PER_SECOND);
+            let tag = self.request(puts, timeout, send).await?;
             let send = || self.store.complete_upload(&key, &upload_id, vec![tag.clone()]);
             self.request(puts, TIMEOUT, send).await
         };
@@ -216,7 +284,14 @@ impl Bucket {
     }
 
     fn whole(&self, key: &ObjectKey) -> Result<String, StoreError> {
-        Ok(format!("{}/{key}", self.folder()?))
+        Ok(match self.owner_of(key) {
+            Some(owner) => format!("{}/{key}", folder_of(&owner.cluster_id)),
+            None => format!("{}/{key}", self.folder()?),
+        })
+    }
+
+    fn owner_of(&self, key: &ObjectKey) -> Option<Owner> {
+        self.owners.get()?.owner_of(key)
     }
 
     async fn request_removal(&self, send: impl Fn() -> StoreFuture<()>) -> Result<(), StoreError> {
@@ -259,6 +334,10 @@ impl Bucket {
         }
         outcome
     }
+}
+
+fn folder_of(cluster_id: &str) -> String {
+    utf8_percent_encode(cluster_id, ESCAPED_IN_FOLDERS).to_string()
 }
 
 fn timeout_for(size_bytes: u64, bytes_per_second: u64) -> Duration {

@@ -29,7 +29,7 @@ mod store;
 mod tests;
 mod threads;
 
-pub use bucket::{Bucket, StoreCounts};
+pub use bucket::{Bucket, Owner, Owners, StoreCounts};
 pub use memory::{MemoryStore, StoreCondition, StoreFault, StoreFaults};
 pub use memory_content::{MemoryUpload, StoreCall, StoreEvent};
 pub use opening::{StoreOpener, open};

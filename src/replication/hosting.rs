@@ -127,6 +127,7 @@ impl Replicas {
         };
         let (context, proposals) = (Arc::clone(&self.context), self.proposals.clone());
         let partition = Partition::new(log, context, proposals, &config, &throttled);
+        partition.begin_restored(image).await;
         partition.follow_mirror(&image.mirrors).await;
         Ok((directory, partition))
     }

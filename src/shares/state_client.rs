@@ -276,6 +276,7 @@ async fn call_at(
                     sleeping: result.sleeping,
                     due: result.due_sleepers,
                     lost: result.lost_sleepers,
+                    lowest_offset: Offset(result.lowest_sleeper_offset),
                 },
             }))
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::context::TieringContext;
 use super::inventory::Inventory;
+use super::restore::adopt;
 use super::view::{RemoteView, Work};
 use ottla_replication::Partition;
 use ottla_types::remote::RemoteChange;
@@ -34,10 +35,16 @@ impl Claim {
         leader_epoch: LeaderEpoch,
     ) -> Result<Self, ErrorCode> {
         let (name, id) = (partition.topic_partition(), id_of(partition));
-        let remote = context.parts.metadata.claim(&name.topic, id, leader_epoch).await?;
+        let mut remote = context.parts.metadata.claim(&name.topic, id, leader_epoch).await?;
+        let restored = context.parts.replicas.image().restored.partitions.get(&id).cloned();
+        if let Some(restored) = &restored {
+            adopt::objects(context, (partition, id, leader_epoch), restored, &mut remote).await?;
+        }
         let log = partition.log();
         let inventory = Inventory::new(remote, &log.epoch_starts(), log.log_end_offset());
-        let view = Arc::new(RemoteView::new(name.clone(), id, leader_epoch, inventory));
+        let mut view = RemoteView::new(name.clone(), id, leader_epoch, inventory);
+        view.restore_aborts = restored.as_deref().map(adopt::aborts).unwrap_or_default();
+        let view = Arc::new(view);
         let claim = Self { context: Arc::clone(context), partition: Arc::clone(partition), view };
         // Otherwise those may have been the epochs of another leader's log.
         claim.check_leads()?;

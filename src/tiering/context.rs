@@ -11,10 +11,13 @@ use super::cache::ChunkCache;
 use super::metadata_client::RemoteMetadataClient;
 use ottla_config::LiveConfig;
 use ottla_controller::Controller;
+use ottla_node::own_client::OwnClient;
 use ottla_remote_store::Bucket;
 use ottla_replication::{Pace, Replicas};
 use ottla_storage::{Disk, Offload};
 use ottla_types::{Clock, DirectoryId, ExponentialBackoff, Monotonic, Random};
+
+pub(super) const FOOTERS_AT_ONCE: usize = 32;
 
 /// The state of this run's watch for a copy of its disk (`owner`).
 #[derive(Default)]
@@ -33,6 +36,7 @@ pub struct TieringParts {
     pub cache: Arc<ChunkCache>,
     pub metadata: Arc<RemoteMetadataClient>,
     pub controller: Arc<Controller>,
+    pub client: OwnClient,
     pub live: LiveConfig,
     pub clock: Arc<dyn Clock>,
     pub random: Arc<dyn Random>,
@@ -47,6 +51,8 @@ pub(super) struct TieringContext {
     pub parts: TieringParts,
     /// Each upload holds a permit, and a part in memory.
     pub copies: Semaphore,
+    /// Each read of a footer for a restore holds a permit.
+    pub footers: Semaphore,
     copy_quota: Pace,
     /// The end of `log.initial.task.delay.ms`.
     deletes_from: Monotonic,
@@ -58,7 +64,8 @@ impl TieringContext {
         let copies = parts.live.current().remote.copies_at_once.clamp(1, Semaphore::MAX_PERMITS);
         let deletes_from = parts.clock.monotonic().plus(parts.live.current().initial_task_delay);
         let (copies, copy_quota) = (Semaphore::new(copies), Pace::default());
-        Self { parts, copies, copy_quota, deletes_from, watch: Mutex::default() }
+        let footers = Semaphore::new(FOOTERS_AT_ONCE);
+        Self { parts, copies, footers, copy_quota, deletes_from, watch: Mutex::default() }
     }
 
     /// True during `log.initial.task.delay.ms`, in which no record expires and no object is deleted. It gives the

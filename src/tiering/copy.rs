@@ -111,7 +111,7 @@ impl Copier {
             bucket: &claim.context.parts.bucket,
             offload: &*claim.context.parts.offload,
             partition: claim.view.partition(),
-            log: claim.partition.log(),
+            log: Some(claim.partition.log()),
             is_same_log: true,
         };
         match reader.read(&sources).await {

@@ -29,8 +29,9 @@ pub(super) async fn apply_retention(claim: &Claim) -> Result<(), Setback> {
         bytes: (config.retention_bytes.filter(|_| config.cleanup_delete))
             .map(|limit| limit.saturating_sub(local_bytes)),
     };
-    let retention =
-        if claim.context.is_in_initial_delay() { Retention::default() } else { retention };
+    // The start of a reversed topic follows its source's.
+    let waits = claim.context.is_in_initial_delay() || claim.partition.is_read_only();
+    let retention = if waits { Retention::default() } else { retention };
     let remote = || log.log_start_offset()..log.local_log_start_offset();
     let log_start = claim.view.inventory.read().log_start(remote(), retention);
     // A new leader's high watermark may lag.
@@ -76,12 +77,20 @@ async fn move_log_start(claim: &Claim, offset: Offset) -> Result<(), Setback> {
 /// Deletes the first of the doomed objects. Returns true if more of them wait.
 pub(super) async fn delete_doomed(claim: &Claim) -> Result<bool, Setback> {
     let inventory = &claim.view.inventory;
-    let doomed: Vec<RemoteSegment> =
-        inventory.read().doomed().iter().take(DELETIONS_PER_COMMIT).cloned().collect();
+    let bucket = &claim.context.parts.bucket;
+    // Those of the cluster that this one was restored from wait for the handover.
+    let may_go = |it: &&RemoteSegment| bucket.may_remove(&it.key(claim.view.partition()));
+    let doomed: Vec<RemoteSegment> = inventory
+        .read()
+        .doomed()
+        .iter()
+        .filter(may_go)
+        .take(DELETIONS_PER_COMMIT)
+        .cloned()
+        .collect();
     if doomed.is_empty() || claim.context.is_in_initial_delay() {
         return Ok(false);
     }
-    let bucket = &claim.context.parts.bucket;
     let held_back = |reason: String| {
         let (name, url) = (claim.view.name(), bucket.url());
         Setback::Failed(format!("Objects of {name} cannot be deleted from {url}: {reason}."))
@@ -94,7 +103,7 @@ pub(super) async fn delete_doomed(claim: &Claim) -> Result<bool, Setback> {
         uncommitted.map(|it| RemoteChange::StartDelete(it.id)).collect();
     if !starts.is_empty() {
         claim.commit(&starts).await?;
-        inventory.write().note_deleting(doomed.len());
+        inventory.write().note_deleting(&doomed.iter().map(|it| it.id).collect());
     }
 
     let (mut deleted, mut failure) = (BTreeSet::new(), None);
@@ -131,6 +140,6 @@ pub(super) async fn delete_doomed(claim: &Claim) -> Result<bool, Setback> {
             let (records, url) = (claim.records(&offsets), bucket.url());
             Err(Setback::Failed(format!("{records} cannot be deleted from {url}: {error}.")))
         }
-        None => Ok(!inventory.read().doomed().is_empty()),
+        None => Ok(inventory.read().doomed().iter().any(|it| may_go(&it))),
     }
 }

@@ -171,9 +171,9 @@ impl Inventory {
         &self.doomed
     }
 
-    /// Notes that the deletion of the first `count` doomed segments is committed.
-    pub(super) fn note_deleting(&mut self, count: usize) {
-        for segment in self.doomed.iter_mut().take(count) {
+    /// Notes that the deletion of these doomed segments is committed.
+    pub(super) fn note_deleting(&mut self, ids: &BTreeSet<RemoteSegmentId>) {
+        for segment in self.doomed.iter_mut().filter(|it| ids.contains(&it.id)) {
             segment.state = RemoteSegmentState::DeleteStarted;
         }
     }

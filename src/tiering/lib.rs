@@ -14,6 +14,9 @@
 //! - `download`: reads an object's footer and sections; `verify`: checks every checksum of an object
 //! - `producers`: reads the producers at an offset from the objects before it
 //!
+//! The loss of a whole cluster:
+//! - `manifest`: writes what else a new cluster needs beside the objects; `restore`: reads both
+//!
 //! Others:
 //! - `owner`: holds deletions back while a copy of the cluster uses the same folder
 //! - `seen`: looks for objects before a replica deletes its own copy
@@ -64,11 +67,13 @@ mod expiry;
 pub mod follower;
 pub(crate) mod inventory;
 mod leader;
+mod manifest;
 pub mod metadata_client;
 mod owner;
 mod partitions;
 mod producers;
 pub mod reader;
+mod restore;
 mod seen;
 mod sweep;
 pub mod verify;

@@ -194,17 +194,8 @@ fn conflict_folder(parts: &TieringParts) -> Result<String, String> {
 }
 
 async fn names_in(parts: &TieringParts, folder: &str) -> Result<Vec<String>, String> {
-    let (mut names, mut page) = (Vec::new(), None);
-    loop {
-        let listing = parts.bucket.list(folder, page).await.map_err(in_store)?;
-        for object in &listing.objects {
-            names.extend(object.key.rsplit('/').next().map(str::to_owned));
-        }
-        page = listing.next_page;
-        if page.is_none() {
-            return Ok(names);
-        }
-    }
+    let objects = parts.bucket.list_all(folder).await.map_err(in_store)?.0;
+    Ok(objects.iter().filter_map(|it| it.key.rsplit('/').next().map(str::to_owned)).collect())
 }
 
 /// Writes a new marker in each interval while any topic is tiered, until the node stops.

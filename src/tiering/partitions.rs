@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::Notify;
@@ -10,8 +11,9 @@ use tokio::task::JoinSet;
 use super::cache::ChunkCache;
 use super::context::{TieringContext, TieringParts};
 use super::leader::{Progress, RemoteLeader};
+use super::manifest::ManifestWriter;
 use super::view::RemoteView;
-use super::{deleted_topics, owner};
+use super::{deleted_topics, owner, restore};
 use ottla_coordinator::remote_coordinator::RemoteCoordinator;
 use ottla_metadata::topic_name::REMOTE_LOG_METADATA;
 use ottla_remote_store::Bucket;
@@ -21,7 +23,10 @@ use ottla_types::{LeaderEpoch, TopicPartition};
 
 /// The tiered storage of a broker that has a store.
 pub struct Tiering {
-    context: Arc<TieringContext>,
+    pub(super) context: Arc<TieringContext>,
+    manifests: ManifestWriter,
+    /// Held during a restore, which has all objects' descriptions in memory.
+    pub(super) restoring: tokio::sync::Mutex<()>,
     leaders: RwLock<BTreeMap<TopicPartition, Arc<RemoteLeader>>>,
 }
 
@@ -35,7 +40,19 @@ struct Running {
 
 impl Tiering {
     pub fn new(parts: TieringParts) -> Arc<Self> {
-        Arc::new(Self { context: Arc::new(TieringContext::new(parts)), leaders: RwLock::default() })
+        parts.bucket.set_owners(Arc::new(restore::RestoredOwners(parts.controller.metadata())));
+        let (manifests, restoring, leaders) = Default::default();
+        Arc::new(Self {
+            context: Arc::new(TieringContext::new(parts)),
+            manifests,
+            restoring,
+            leaders,
+        })
+    }
+
+    /// The time since the last manifest was written; none unless this broker is the one to write it.
+    pub fn manifest_age(&self) -> Option<Duration> {
+        self.manifests.age(self.context.parts.clock.monotonic())
     }
 
     pub fn bucket(&self) -> &Arc<Bucket> {
@@ -79,6 +96,7 @@ impl Tiering {
             biased;
             () = self.follow_roles() => {}
             () = owner::keep_marker(&self.context) => {}
+            () = self.manifests.run(&self.context) => {}
             () = deleted_topics::run(&self.context, &coordinator) => {}
         }
     }

@@ -10,7 +10,7 @@ use ottla_log::{CheckedChunk, Log, ProducerSnapshot};
 use ottla_remote_store::{Bucket, StoreError};
 use ottla_storage::{Offload, OffloadError, offload_bulk};
 use ottla_types::remote::RemoteSegment;
-use ottla_types::{Offset, TopicIdPartition};
+use ottla_types::{Offset, TimestampMs, TopicIdPartition};
 
 /// Reads the producers at the end of an object.
 pub(crate) async fn read_producers(
@@ -48,7 +48,8 @@ pub(crate) struct ProducerReader<'a> {
     pub bucket: &'a Bucket,
     pub offload: &'a dyn Offload,
     pub partition: TopicIdPartition,
-    pub log: Arc<Log>,
+    /// None before a restore has made the partition.
+    pub log: Option<Arc<Log>>,
     /// True if `log` has had the records before the objects. What it remembers then stands in for deleted objects.
     pub is_same_log: bool,
 }
@@ -118,10 +119,9 @@ impl ProducerReader<'_> {
     }
 
     async fn remembered(&self, offset: Offset) -> Result<ProducerSnapshot, OffloadError> {
-        if !self.is_same_log {
+        let Some(log) = self.log.clone().filter(|_| self.is_same_log) else {
             return Ok(ProducerSnapshot::default());
-        }
-        let log = Arc::clone(&self.log);
+        };
         offload_bulk(self.offload, move || log.remembered_producers(offset)).await
     }
 
@@ -135,11 +135,14 @@ impl ProducerReader<'_> {
         let footer = download.footer().await?;
         for chunk in footer.index.chunks.iter().filter(|it| it.offsets.start < *until) {
             let bytes = download.section(chunk.batches, None).await?;
-            let (log, chunk) = (Arc::clone(&self.log), chunk.clone());
+            let (log, chunk) = (self.log.clone(), chunk.clone());
             let offsets = segment.start_offset..*until;
             let apply = move || {
                 let checked = CheckedChunk::new(&chunk, bytes.clone());
-                checked.map(|_| log.producers_after(producers, &bytes, &offsets))
+                checked.map(|_| match log {
+                    Some(log) => log.producers_after(producers, &bytes, &offsets),
+                    None => producers.after(&bytes, &offsets, None, TimestampMs::NONE),
+                })
             };
             let applied = offload_bulk(self.offload, apply).await;
             producers = applied.map_err(|error| StoreError::Unavailable(error.to_string()))??;
@@ -173,7 +176,7 @@ mod tests {
             bucket: &bench.bucket,
             offload: &InlineOffload,
             partition: bench.sample.partition(),
-            log: Arc::clone(&bench.sample.log),
+            log: None,
             is_same_log: false,
         };
         reader.read(&sources).await

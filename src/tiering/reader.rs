@@ -319,7 +319,11 @@ impl RemoteReads for RemoteReader {
         let next_offset = hit.offsets.end.min(readable.until);
         self.read_ahead(&log, next_offset, 1);
         self.note_success(&log, &hit);
-        Ok(RemoteChunk { segment: hit.segment, next_offset, aborted: hit.aborted })
+        Ok(RemoteChunk {
+            segment: hit.segment,
+            next_offset,
+            aborted: self.view.aborted(hit.aborted),
+        })
     }
 
     fn loaded(&self, offset: Offset) -> BoxFuture<'static, ()> {

@@ -3,11 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
 
 use super::inventory::Inventory;
 pub use super::inventory::Readable;
+use ottla_log::AbortedTransaction;
 use ottla_types::{LeaderEpoch, NodeId, Offset, TimestampMs, TopicIdPartition, TopicPartition};
 
 /// The subject of a notice. A newer notice takes the place of one with the same subject.
@@ -57,6 +59,8 @@ pub struct RemoteView {
     /// As of the task's last step: counting is too slow for each look.
     summary: Mutex<RemoteSummary>,
     notices: Mutex<BTreeMap<Work, String>>,
+    /// The transactions that a restore has aborted.
+    pub(super) restore_aborts: Vec<AbortedTransaction>,
 }
 
 impl RemoteView {
@@ -66,8 +70,25 @@ impl RemoteView {
         leader_epoch: LeaderEpoch,
         inventory: Inventory,
     ) -> Self {
-        let (summary, notices) = Default::default();
-        Self { name, partition, leader_epoch, inventory: RwLock::new(inventory), summary, notices }
+        let (summary, notices, restore_aborts) = Default::default();
+        let inventory = RwLock::new(inventory);
+        Self { name, partition, leader_epoch, inventory, summary, notices, restore_aborts }
+    }
+
+    /// Adds the transactions that a restore has aborted to those of a chunk. If the object has one of them too, its
+    /// marker's offset is of the lost log.
+    pub(super) fn aborted(&self, of_chunk: Arc<[AbortedTransaction]>) -> Arc<[AbortedTransaction]> {
+        if self.restore_aborts.is_empty() {
+            return of_chunk;
+        }
+        let is_other = |one: &&AbortedTransaction| {
+            !self.restore_aborts.iter().any(|it| {
+                it.producer_id == one.producer_id
+                    && it.first_offset <= one.last_offset
+                    && one.first_offset < it.last_offset
+            })
+        };
+        of_chunk.iter().filter(is_other).chain(&self.restore_aborts).copied().collect()
     }
 
     pub fn partition(&self) -> TopicIdPartition {

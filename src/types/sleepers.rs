@@ -177,6 +177,8 @@ pub struct SleeperSummary {
     /// All others. They are part of the lag.
     pub due: i64,
     pub lost: i64,
+    /// None has a lower offset. It is 0 if there are none, or if that is not known.
+    pub lowest_offset: Offset,
 }
 
 /// `ottla.share.backoff.ms`: the pauses before the second, third and further deliveries of a record.

@@ -122,12 +122,14 @@ families! {
     MIRROR_LAG_SECONDS Gauge "ottla_mirror_lag_seconds" ["topic"] "The longest time by which a mirrored partition led here is behind its source. It grows while the source is silent.";
     MIRROR_HALTED Gauge "ottla_mirror_halted_partitions" [] "Mirrored partitions led here that take no more records: the source has other ones, or some that cannot be stored.";
     MIRROR_WAITING Gauge "ottla_mirror_waiting_partitions" [] "Mirrored partitions led here that get no records for a reason that may pass, such as a source that cannot be reached.";
+    MIRROR_UNMIRRORED Gauge "ottla_mirror_unmirrored_topics" ["source"] "Topics of a source, by its cluster id, that are not mirrored here: no pattern matches them, or they cannot be created. One broker reports them.";
 
     REMOTE_REQUESTS Counter "ottla_remote_requests_total" ["kind"] "Requests to the store, as stores bill them: put (each step of an upload), get, head, list, delete. Each attempt counts.";
     REMOTE_FAILURES Counter "ottla_remote_failed_requests_total" [] "Those that failed, also if the next attempt succeeded.";
     REMOTE_TRANSFERRED Counter "ottla_remote_transferred_bytes_total" ["direction"] "Bytes up to the store, and down from it.";
     REMOTE_CACHE Gauge "ottla_remote_cache_bytes" [] "Disk that holds records from the store (ottla.remote.cache.bytes).";
     REMOTE_TROUBLED Gauge "ottla_remote_troubled_partitions" [] "Tiered partitions led here whose copying, deleting or reading fails, or whose objects lack records.";
+    REMOTE_MANIFEST_AGE Gauge "ottla_remote_manifest_age_seconds" [] "The time since the manifest for a restore was last written. Only the broker that writes it reports it.";
     REMOTE_OBJECTS Gauge "ottla_remote_objects" ["topic"] "Objects with the records of the partitions led here.";
     REMOTE_BYTES Gauge "ottla_remote_size_bytes" ["topic"] "Size of those objects.";
     REMOTE_COPY_LAG Gauge "ottla_remote_copy_lag_segments" ["topic"] "Sealed segments of the partitions led here that are not in the store yet. They stay on the brokers' disks.";

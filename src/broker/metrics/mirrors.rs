@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::families::{MIRROR_HALTED, MIRROR_LAG, MIRROR_LAG_SECONDS, MIRROR_WAITING};
+use super::families::{
+    MIRROR_HALTED, MIRROR_LAG, MIRROR_LAG_SECONDS, MIRROR_UNMIRRORED, MIRROR_WAITING,
+};
 use super::page::{Page, Value};
-use ottla_mirror::{MirrorFetcher, PartitionStatus};
+use ottla_mirror::{MirrorDriver, PartitionStatus};
 
-pub(super) fn write_metrics(page: &mut Page<'_>, fetcher: Option<&MirrorFetcher>) -> fmt::Result {
-    let statuses = fetcher.map(MirrorFetcher::statuses).unwrap_or_default();
+pub(super) fn write_metrics(page: &mut Page<'_>, driver: Option<&MirrorDriver>) -> fmt::Result {
+    let statuses = driver.map(|it| it.fetcher.statuses()).unwrap_or_default();
     let mut topics: BTreeMap<&str, Vec<&PartitionStatus>> = BTreeMap::new();
     for status in &statuses {
         topics.entry(status.topic_partition.topic.as_str()).or_default().push(status);
@@ -29,5 +31,10 @@ pub(super) fn write_metrics(page: &mut Page<'_>, fetcher: Option<&MirrorFetcher>
     }
     let problems = || statuses.iter().filter_map(|it| it.problem.as_ref());
     page.gauge(&MIRROR_HALTED, problems().filter(|it| it.is_halted).count())?;
-    page.gauge(&MIRROR_WAITING, problems().filter(|it| !it.is_halted).count())
+    page.gauge(&MIRROR_WAITING, problems().filter(|it| !it.is_halted).count())?;
+    let mut unmirrored = page.family(&MIRROR_UNMIRRORED)?;
+    for (source, count) in driver.map(MirrorDriver::unmirrored_topics).unwrap_or_default() {
+        unmirrored.gauge(&[Value::Text(&source)], signed(count as u64))?;
+    }
+    Ok(())
 }

@@ -15,7 +15,7 @@ use super::{
 use crate::health::{HealthProbe, HealthState};
 use ottla_coordinator::group_coordinator::GroupCoordinator;
 use ottla_coordinator::transaction_coordinator::TransactionCoordinator;
-use ottla_mirror::MirrorFetcher;
+use ottla_mirror::MirrorDriver;
 use ottla_net::server::Server as NetServer;
 use ottla_node::audit::AuditLog;
 use ottla_node::background::lag_times::LagTimes;
@@ -46,7 +46,7 @@ pub(crate) struct BrokerSources {
     pub shares: ShareServices,
     pub transactions: Arc<TransactionCoordinator>,
     pub rebalances: Arc<Rebalances>,
-    pub mirror_fetcher: Arc<MirrorFetcher>,
+    pub mirror_driver: Arc<MirrorDriver>,
     pub tiering: Option<Arc<Tiering>>,
 }
 
@@ -87,7 +87,7 @@ impl Sources {
         groups::write_metrics(page, of_groups, self.clock.wall())?;
         shares::write_metrics(page, broker.map(|it| (&it.shares, &*it.groups)), &image)?;
         transactions::write_metrics(page, broker.map(|it| &*it.transactions), self.clock.wall())?;
-        mirrors::write_metrics(page, broker.map(|it| &*it.mirror_fetcher))?;
+        mirrors::write_metrics(page, broker.map(|it| &*it.mirror_driver))?;
         tiering::write_metrics(page, self.tiering())
     }
 

@@ -5,8 +5,8 @@ use std::fmt;
 
 use super::families::{
     Family, REMOTE_BYTES, REMOTE_CACHE, REMOTE_COPY_LAG, REMOTE_COPY_LAG_BYTES, REMOTE_DELETE_LAG,
-    REMOTE_DELETE_LAG_BYTES, REMOTE_FAILURES, REMOTE_OBJECTS, REMOTE_REQUESTS, REMOTE_TRANSFERRED,
-    REMOTE_TROUBLED,
+    REMOTE_DELETE_LAG_BYTES, REMOTE_FAILURES, REMOTE_MANIFEST_AGE, REMOTE_OBJECTS, REMOTE_REQUESTS,
+    REMOTE_TRANSFERRED, REMOTE_TROUBLED,
 };
 use super::page::{Page, Value};
 use ottla_tiering::Tiering;
@@ -30,6 +30,10 @@ pub(super) fn write_metrics(page: &mut Page<'_>, tiering: Option<&Tiering>) -> f
     write_counters(page, &REMOTE_TRANSFERRED, bytes.into_iter().flatten())?;
     page.optional_gauge(&REMOTE_CACHE, tiering.map(|it| it.cache().used_bytes()))?;
     page.optional_gauge(&REMOTE_TROUBLED, tiering.map(Tiering::troubled_partitions))?;
+    page.optional_gauge(
+        &REMOTE_MANIFEST_AGE,
+        tiering.and_then(Tiering::manifest_age).map(|it| it.as_secs()),
+    )?;
     let families = [
         &REMOTE_OBJECTS,
         &REMOTE_BYTES,

@@ -24,8 +24,8 @@ use ottla_coordinator::transaction::TransactionConfig;
 use ottla_coordinator::transaction_coordinator::TransactionCoordinator;
 use ottla_handlers::Parts;
 use ottla_metadata::{Endpoint, features};
-use ottla_mirror::MirrorFetcher;
 use ottla_mirror::source::SourceSeams;
+use ottla_mirror::{MirrorDriver, MirrorFetcher};
 use ottla_net::server::Server as NetServer;
 use ottla_net::{HostPort, Network};
 use ottla_node::activity::{Activity, Sampler};
@@ -45,6 +45,7 @@ use ottla_node::connections::BrokerConnections;
 use ottla_node::directories::Directories;
 use ottla_node::history::group_history::GroupHistory;
 use ottla_node::open_files;
+use ottla_node::own_client::OwnClient;
 use ottla_node::seams::Seams;
 use ottla_node::security::Notices;
 use ottla_node::transactions::TransactionServices;
@@ -74,7 +75,7 @@ pub(super) struct Broker {
     pub shares: ShareServices,
     pub rebalances: Arc<Rebalances>,
     pub caught_up: watch::Receiver<bool>,
-    pub mirror_fetcher: Arc<MirrorFetcher>,
+    pub mirror_driver: Arc<MirrorDriver>,
     pub remote: RemoteServices,
 }
 
@@ -88,6 +89,7 @@ pub(super) struct BrokerParts<'a> {
     /// The network without this node's credentials.
     pub plain_network: &'a Arc<dyn Network>,
     pub notices: &'a Arc<Notices>,
+    pub address_between_brokers: Option<&'a HostPort>,
     /// None if the broker has no store for tiered topics.
     pub bucket: Option<&'a Arc<Bucket>>,
 }
@@ -120,7 +122,7 @@ impl BrokerParts<'_> {
         let share_state = Arc::clone(&shares.state);
         let groups = self.groups(&replicas, history, Arc::clone(&rebalances), share_state, tasks);
         let transaction_services = self.transactions(&replicas, &groups, tasks);
-        let mirror_fetcher = self.mirror_fetcher(&replicas, tasks);
+        let mirror_driver = self.mirror_driver(&replicas, parts, tasks);
         let remote = self.remote(&replicas, parts, tasks);
         Broker {
             lifecycle,
@@ -131,7 +133,7 @@ impl BrokerParts<'_> {
             shares,
             rebalances,
             caught_up,
-            mirror_fetcher,
+            mirror_driver,
             remote,
         }
     }
@@ -144,17 +146,19 @@ impl BrokerParts<'_> {
         tasks: &mut JoinSet<()>,
     ) -> RemoteServices {
         let Self { live, controller, directories, seams, .. } = self;
-        let auto_create = parts.auto_create();
-        let remote = RemoteParts { live, seams, directories, controller, replicas, auto_create };
+        let (auto_create, own_client) = (parts.auto_create(), self.own_client("ottla-manifest"));
+        let remote =
+            RemoteParts { live, seams, directories, controller, replicas, auto_create, own_client };
         remote.start(self.bucket, |purpose| self.connections(purpose), tasks)
     }
 
     /// Starts to fetch the mirrored partitions that this broker leads, once there are any.
-    fn mirror_fetcher(
+    fn mirror_driver(
         &self,
         replicas: &Arc<Replicas>,
+        parts: &Parts,
         tasks: &mut JoinSet<()>,
-    ) -> Arc<MirrorFetcher> {
+    ) -> Arc<MirrorDriver> {
         let seams = SourceSeams {
             network: Arc::clone(self.plain_network),
             clock: Arc::clone(&self.seams.clock),
@@ -164,7 +168,29 @@ impl BrokerParts<'_> {
         let fetcher = MirrorFetcher::new(Arc::clone(replicas), seams, Arc::clone(self.notices));
         tasks.spawn(Arc::clone(&fetcher).run());
         tasks.spawn(Arc::clone(&fetcher).store_halts(Arc::clone(self.controller)));
-        fetcher
+        Arc::new(MirrorDriver {
+            node_id: self.config.node_id,
+            live: self.live.clone(),
+            metadata: Arc::clone(&parts.metadata),
+            controller: Arc::clone(self.controller),
+            link: Arc::clone(&parts.link),
+            replicas: Arc::clone(replicas),
+            fetcher,
+            client: self.own_client("ottla-mirror"),
+            clock: Arc::clone(&self.seams.clock),
+            findings: Default::default(),
+        })
+    }
+
+    fn own_client(&self, name: &'static str) -> OwnClient {
+        OwnClient::new(
+            name,
+            (self.config.node_id, self.address_between_brokers.cloned()),
+            self.config.listeners.inter_broker.clone(),
+            self.controller.metadata(),
+            Arc::clone(&self.seams.network),
+            Arc::clone(&self.seams.clock),
+        )
     }
 
     /// Starts to record the broker's traffic for the console.

@@ -15,6 +15,7 @@ use ottla_metadata::Image;
 use ottla_node::auto_create::AutoCreate;
 use ottla_node::connections::BrokerConnections;
 use ottla_node::directories::Directories;
+use ottla_node::own_client::OwnClient;
 use ottla_node::seams::Seams;
 use ottla_remote_store::{Bucket, StoreError};
 use ottla_replication::Replicas;
@@ -46,6 +47,7 @@ pub(super) struct RemoteParts<'a> {
     pub controller: &'a Arc<Controller>,
     pub replicas: &'a Arc<Replicas>,
     pub auto_create: AutoCreate,
+    pub own_client: OwnClient,
 }
 
 impl RemoteParts<'_> {
@@ -57,7 +59,7 @@ impl RemoteParts<'_> {
         connections: impl Fn(&str) -> BrokerConnections,
         tasks: &mut JoinSet<()>,
     ) -> RemoteServices {
-        let Self { live, seams, directories, controller, replicas, auto_create } = self;
+        let Self { live, seams, directories, controller, replicas, auto_create, own_client } = self;
         let shards =
             ShardSeams { clock: Arc::clone(&seams.clock), offload: Arc::clone(&seams.offload) };
         let coordinator =
@@ -80,6 +82,7 @@ impl RemoteParts<'_> {
             cache: Arc::clone(&cache),
             metadata: client,
             controller: Arc::clone(controller),
+            client: own_client,
             live: live.clone(),
             clock: Arc::clone(&seams.clock),
             random: Arc::clone(&seams.random),

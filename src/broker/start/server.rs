@@ -371,7 +371,7 @@ impl Server {
     /// Returns this node's mirror fetcher, for code in the same process that inspects a node. `None` if
     /// it is no broker.
     pub fn mirror_fetcher(&self) -> Option<&Arc<MirrorFetcher>> {
-        self.broker.as_ref().map(|broker| &broker.mirror_fetcher)
+        self.broker.as_ref().map(|broker| &broker.mirror_driver.fetcher)
     }
 
     /// Returns this node's part in the quorum, for code in the same process that inspects a node.
@@ -435,7 +435,7 @@ impl Server {
                 lag_times: Arc::clone(&broker.lag_times),
                 shares: broker.shares.clone(),
                 rebalances: Arc::clone(&broker.rebalances),
-                mirror_fetcher: Arc::clone(&broker.mirror_fetcher),
+                mirror_driver: Arc::clone(&broker.mirror_driver),
                 tiering: broker.remote.tiering.clone(),
             }),
             clock: Arc::clone(&self.clock),

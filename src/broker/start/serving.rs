@@ -17,7 +17,6 @@ use ottla_controller::Controller;
 use ottla_handlers::large::LargeResponses;
 use ottla_handlers::service::NodeService;
 use ottla_handlers::{BrokerWork, Parts};
-use ottla_mirror::MirrorDriver;
 use ottla_net::server::{Class, Server as NetServer};
 use ottla_net::{HostPort, Network};
 use ottla_node::audit::AuditLog;
@@ -29,7 +28,6 @@ use ottla_node::controller_link::ControllerLink;
 use ottla_node::directories::Directories;
 use ottla_node::gate::Gate;
 use ottla_node::history::group_history::{ADMIN_CLIENT, GroupHistory, Writer as HistoryWriter};
-use ottla_node::own_client::OwnClient;
 use ottla_node::schemas::Schemas;
 use ottla_node::seams::Seams;
 use ottla_node::search::Searches;
@@ -183,6 +181,7 @@ impl Serving<'_> {
             seams,
             plain_network: self.plain_network,
             notices: self.notices,
+            address_between_brokers: self.address_between_brokers,
             bucket: self.bucket,
         };
         let endpoints = of_brokers(bound).map(endpoint).collect();
@@ -194,7 +193,7 @@ impl Serving<'_> {
             own.start_fetching_far_ends(&broker, itself, self.tasks);
         }
         let searches = Searches::new(Arc::clone(&seams.offload), Arc::clone(&seams.clock));
-        let mirror_driver = self.mirror_driver(&broker, parts);
+        let mirror_driver = Arc::clone(&broker.mirror_driver);
         let work = BrokerWork {
             lifecycle: &broker.lifecycle,
             replicas: &broker.replicas,
@@ -213,29 +212,6 @@ impl Serving<'_> {
         self.bring_into_service(&broker, cordons, &gate);
         self.tasks.spawn(mirror_driver.run(gate.clone()));
         (broker, Arc::new(NodeService::new(service, gate, peers)))
-    }
-
-    fn mirror_driver(&self, broker: &Broker, parts: &Parts) -> Arc<MirrorDriver> {
-        let client = OwnClient::new(
-            "ottla-mirror",
-            (self.config.node_id, self.address_between_brokers.cloned()),
-            self.config.listeners.inter_broker.clone(),
-            Arc::clone(&parts.metadata),
-            Arc::clone(&self.seams.network),
-            Arc::clone(&self.seams.clock),
-        );
-        Arc::new(MirrorDriver {
-            node_id: self.config.node_id,
-            live: self.live.clone(),
-            metadata: Arc::clone(&parts.metadata),
-            controller: Arc::clone(self.controller),
-            link: Arc::clone(&parts.link),
-            replicas: Arc::clone(&broker.replicas),
-            fetcher: Arc::clone(&broker.mirror_fetcher),
-            client,
-            clock: Arc::clone(&self.seams.clock),
-            findings: Default::default(),
-        })
     }
 
     /// Starts to write the rebalances of groups down.

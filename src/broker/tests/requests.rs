@@ -384,6 +384,9 @@ pub fn fill(table: &mut impl Table, topic_id: Uuid) {
     table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
         own::verify_mirror::VerifyMirrorRequest::default()
     });
+    table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
+        own::restore_cluster::RestoreClusterRequest::default()
+    });
     table.row(Some(ErrorCode::TopicAuthorizationFailed), |_| {
         use own::describe_remote_logs::{DescribeRemoteLogsRequest, RequestedRemoteLog};
         let partitions = vec![RequestedRemoteLog { topic: "t".into(), ..Default::default() }];

@@ -224,7 +224,7 @@ async fn pages_of_sleepers_are_read_while_and_after_the_log_is_pruned_past_them(
         before.write(&key, &first).await.unwrap();
     }
     assert_eq!(before.write(&key, &with(numbered(3))).await, Err(ErrorCode::FencedStateEpoch));
-    let sleepers = SleeperSummary { sleeping: 300, due: 1026, lost: 4 };
+    let sleepers = SleeperSummary { sleeping: 300, due: 1026, lost: 4, lowest_offset: Offset(3) };
     assert_eq!(before.summary(&key).await.unwrap().sleepers, sleepers);
 
     let name = TopicPartition::new(SHARE_GROUP_STATE, 0);

@@ -113,7 +113,7 @@ pub(super) const STARTING: [i16; 3] = [
 ];
 
 /// These cannot succeed on this connection to a single node with one disk. Other tests have them succeed.
-const NEVER_SUCCEEDING: [ApiKey; 12] = [
+const NEVER_SUCCEEDING: [ApiKey; 13] = [
     ApiKey::AddRaftVoter,
     ApiKey::RemoveRaftVoter,
     ApiKey::UnregisterBroker,
@@ -126,6 +126,7 @@ const NEVER_SUCCEEDING: [ApiKey; 12] = [
     ApiKey::AlterMirrors,
     ApiKey::VerifyMirror,
     ApiKey::VerifyRemoteLog,
+    ApiKey::RestoreCluster,
 ];
 
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -1,11 +1,12 @@
 //! `mirror`: moves in from a running cluster, with the same offsets. Kafka has no such tool. The brokers do
 //! the work, so every command here may be interrupted and run again.
 //!
-//! - one file per action: [`start`], [`status`], [`promote`], [`verify`]; `stop` is here
+//! - one file per action: [`start`], [`status`], [`promote`], [`reverse`], [`verify`]; `stop` is here
 //! - [`patterns`]: names with `*`
 
 mod patterns;
 mod promote;
+mod reverse;
 mod start;
 mod status;
 mod verify;
@@ -31,7 +32,7 @@ use ottla_types::text::printable;
 pub struct MirrorArgs {
     #[command(flatten)]
     connection: ConnectionArgs,
-    /// A properties file with client settings: for 'start' the source's, otherwise this cluster's
+    /// A properties file with client settings: for 'start' and 'reverse' the source's, otherwise this cluster's
     #[arg(long, value_name = "FILE", global = true)]
     command_config: Option<PathBuf>,
     /// A properties file with client settings for this cluster, with any action
@@ -47,6 +48,7 @@ enum Action {
     Status(status::StatusArgs),
     Promote(promote::PromoteArgs),
     Verify(verify::VerifyArgs),
+    Reverse(reverse::ReverseArgs),
     /// Forget a source and its secrets, once its topics are promoted or deleted. Its groups' offsets are no longer copied
     Stop {
         /// The source's cluster id or addresses, if there are several
@@ -72,7 +74,11 @@ async fn act(args: &MirrorArgs) -> anyhow::Result<ExitCode> {
     match &args.action {
         Action::Start(wanted) => {
             let request = wanted.request(&read(args.command_config.as_deref())?)?;
-            start::run(&*args.connect().await?, request).await
+            start::run(&*args.connect().await?, request, wanted.standby).await
+        }
+        Action::Reverse(wanted) => {
+            let request = wanted.start.request(&read(args.command_config.as_deref())?)?;
+            reverse::run(&*args.connect().await?, request, wanted).await
         }
         Action::Status(wanted) => status::run(&*args.connect().await?, wanted).await,
         Action::Promote(wanted) => promote::run(&*args.connect().await?, wanted).await,
@@ -91,7 +97,7 @@ async fn act(args: &MirrorArgs) -> anyhow::Result<ExitCode> {
 impl MirrorArgs {
     /// Connects to this cluster. It never gets the source's file: that would show it the source's password.
     async fn connect(&self) -> anyhow::Result<Arc<Cluster>> {
-        let is_start = matches!(self.action, Action::Start(_));
+        let is_start = matches!(self.action, Action::Start(_) | Action::Reverse(_));
         let own = self.command_config.as_deref().filter(|_| !is_start);
         let properties = read(self.target_config.as_deref().or(own))?;
         let servers = self.connection.servers(&properties)?;

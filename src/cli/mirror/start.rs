@@ -44,6 +44,9 @@ pub(super) struct StartArgs {
     /// The number of replicas here (default: this cluster's default.replication.factor)
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
+    /// Be the source's standby: until a promotion, ACLs, quotas, users and groups' settings are kept the same as there
+    #[arg(long)]
+    pub standby: bool,
     /// Check the source and say what would be mirrored, but change nothing
     #[arg(long)]
     dry_run: bool,
@@ -80,12 +83,19 @@ impl StartArgs {
     }
 }
 
-pub(super) async fn run(cluster: &Cluster, mut request: MirrorStart) -> anyhow::Result<ExitCode> {
+pub(super) async fn run(
+    cluster: &Cluster,
+    mut request: MirrorStart,
+    is_standby: bool,
+) -> anyhow::Result<ExitCode> {
     // A new password must not widen the groups that the first start chose.
     if request.groups.is_empty() && !is_mirrored(cluster, &request).await? {
         request.groups.push("*".to_owned());
     }
-    let started = cluster.start_mirror(&request).await?;
+    let started = match is_standby {
+        true => cluster.start_standby(&request).await?,
+        false => cluster.start_mirror(&request).await?,
+    };
     print(&text(&started, &request.bootstrap_servers, request.is_dry_run))?;
     started.warnings.iter().for_each(|warning| eprintln!("WARN {}", printable(warning)));
     Ok(ExitCode::SUCCESS)

@@ -28,6 +28,10 @@ pub struct AnyGroup {
 }
 
 impl AnyGroup {
+    pub fn is_share(&self) -> bool {
+        self.kind() == Some(SHARE)
+    }
+
     /// `consumer` for both protocols of consumers and for groups that only commit offsets, [`SHARE`]
     /// or [`STREAMS`]. None for others, such as the workers of Connect.
     pub fn kind(&self) -> Option<&'static str> {

@@ -10,13 +10,17 @@ use crate::cluster::Cluster;
 use crate::error::ClientFailure;
 use crate::groups::offsets::{MANY_GROUPS, NAMES, by_topic, fetch_request};
 use crate::groups::{Coordinator, PerGroup};
+use crate::shares::admin::reset_offsets;
 use ottla_net::client::BrokerClient;
 use ottla_protocol::Str;
+use ottla_protocol::messages::describe_share_group_offsets::{
+    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
+};
 use ottla_protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use ottla_protocol::messages::offset_fetch::OffsetFetchRequest;
-use ottla_types::{Offset, TopicPartition};
+use ottla_types::{ErrorCode, Offset, TopicPartition};
 
 /// The most requests that are under way to one coordinator.
 const IN_FLIGHT: usize = 32;
@@ -59,6 +63,33 @@ impl Cluster {
         self.call_each(&ids, |connection, group| {
             let positions = groups.get(&group).cloned().unwrap_or_default();
             commit(connection, group, positions, mirror_version)
+        })
+        .await
+    }
+
+    /// Reads where share groups have to begin if they lose all other state: at their first unfinished records.
+    pub async fn share_positions_of(
+        &self,
+        groups: &BTreeSet<String>,
+    ) -> Result<PerGroup<PerPartition<Position>>, ClientFailure> {
+        self.call_each(groups, fetch_of_share_group).await
+    }
+
+    /// Lets share groups begin anew at these positions. Coordinators refuse those with members with NON_EMPTY_GROUP.
+    pub async fn reset_share_positions(
+        &self,
+        groups: &BTreeMap<String, Positions>,
+    ) -> Result<PerGroup<PerPartition<()>>, ClientFailure> {
+        let ids = groups.keys().cloned().collect();
+        self.call_each(&ids, |connection, group| async move {
+            let positions = groups.get(&group).into_iter().flatten();
+            let offsets = positions.map(|(name, it)| (name.clone(), it.offset)).collect();
+            match reset_offsets(&connection, &group, &offsets, true).await {
+                Err(failure) if failure.code() == Some(ErrorCode::NonEmptyGroup) => {
+                    Ok(offsets.into_keys().map(|name| (name, Err(failure.clone()))).collect())
+                }
+                outcome => outcome,
+            }
         })
         .await
     }
@@ -120,6 +151,35 @@ async fn fetch(
             for it in &topic.partitions {
                 let metadata = it.metadata.as_deref();
                 add(&topic.name, it.partition_index, it.error_code, it.committed_offset, metadata);
+            }
+        }
+    }
+    Ok(found)
+}
+
+async fn fetch_of_share_group(
+    connection: Arc<BrokerClient>,
+    group: String,
+) -> Result<PerPartition<Position>, ClientFailure> {
+    let groups =
+        vec![DescribeShareGroupOffsetsRequestGroup { group_id: group.into(), topics: None }];
+    let mut found = PerPartition::new();
+    for group in connection.call(&DescribeShareGroupOffsetsRequest { groups }).await?.groups {
+        if group.error_code != ErrorCode::GroupIdNotFound.code() {
+            ClientFailure::check(group.error_code, group.error_message.as_deref())?;
+        }
+        for topic in &group.topics {
+            for it in
+                topic.partitions.iter().filter(|it| it.error_code != 0 || it.start_offset >= 0)
+            {
+                // The start offset has passed the records that wait for their time or their key.
+                let waiting =
+                    (it.sleeping + it.due_sleepers > 0).then_some(it.lowest_sleeper_offset);
+                let offset =
+                    Offset(waiting.map_or(it.start_offset, |lowest| lowest.min(it.start_offset)));
+                let outcome = ClientFailure::check(it.error_code, it.error_message.as_deref());
+                let name = TopicPartition::new(topic.topic_name.as_str(), it.partition_index);
+                found.insert(name, outcome.map(|()| Position { offset, metadata: String::new() }));
             }
         }
     }

@@ -11,7 +11,8 @@ use crate::mirrors::{VERSION, strings};
 use ottla_net::client::ClientError;
 use ottla_protocol::codec::Str;
 use ottla_protocol::own::alter_mirrors::{
-    AlterMirrorsRequest, AlterMirrorsResponse, COMPARE, MirrorEntry, PROMOTE, START, STOP,
+    AlterMirrorsRequest, AlterMirrorsResponse, COMPARE, DivergentTail, MirrorEntry, PROMOTE, START,
+    START_STANDBY, STOP, USERS,
 };
 use ottla_types::{ErrorCode, TopicName};
 
@@ -112,12 +113,33 @@ impl Cluster {
     /// # Errors
     /// A refusal has the whole explanation as its message. Nothing has changed then.
     pub async fn start_mirror(&self, start: &MirrorStart) -> Result<StartedMirror, ClientFailure> {
+        Ok(self.start_as(START, start).await?.0)
+    }
+
+    /// Does the same, and the ACLs, quotas, users and settings of groups follow the source until a promotion.
+    pub async fn start_standby(&self, start: &MirrorStart) -> Result<StartedMirror, ClientFailure> {
+        Ok(self.start_as(START_STANDBY, start).await?.0)
+    }
+
+    /// The credentials of this cluster's users, as records of its metadata.
+    pub async fn users_for_standby(&self) -> Result<Vec<MirrorEntry>, ClientFailure> {
+        let request = AlterMirrorsRequest { action: USERS, ..Default::default() };
+        let response = self.any().await?.call_at(VERSION, &request).await?;
+        ClientFailure::check(response.error_code, response.error_message.as_deref())?;
+        Ok(response.users)
+    }
+
+    pub(super) async fn start_as(
+        &self,
+        action: i8,
+        start: &MirrorStart,
+    ) -> Result<(StartedMirror, Vec<DivergentTail>), ClientFailure> {
         let entry = |name: &String, value: &[u8]| MirrorEntry {
             name: name.into(),
             value: Bytes::copy_from_slice(value),
         };
         let request = AlterMirrorsRequest {
-            action: START,
+            action,
             validate_only: start.is_dry_run,
             source: Some((&start.bootstrap_servers).into()),
             properties: start
@@ -131,7 +153,7 @@ impl Cluster {
             groups: on_wire(&start.groups),
             excluded_groups: on_wire(&start.excluded_groups),
             replication_factor: start.replication_factor.unwrap_or(-1),
-            is_forced: false,
+            ..Default::default()
         };
         let response = self.alter_mirrors(&request).await?;
         let topics = response.topics.iter().map(|topic| StartedTopic {
@@ -140,13 +162,14 @@ impl Cluster {
             is_new: topic.is_new,
             configs: strings(&topic.configs),
         });
-        Ok(StartedMirror {
+        let started = StartedMirror {
             source_cluster_id: response.source_cluster_id.to_string(),
             topics: topics.collect(),
             groups: strings(&response.groups),
             warnings: strings(&response.warnings),
             not_taken_along: strings(&response.not_taken_along),
-        })
+        };
+        Ok((started, response.tails))
     }
 
     /// Begins a promotion if everything is ready for it, and tells how far it is. Call it again until it
@@ -221,7 +244,7 @@ impl Cluster {
         Err(failure)
     }
 
-    async fn alter_mirrors(
+    pub(super) async fn alter_mirrors(
         &self,
         request: &AlterMirrorsRequest,
     ) -> Result<AlterMirrorsResponse, ClientFailure> {

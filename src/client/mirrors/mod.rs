@@ -2,11 +2,13 @@
 //!
 //! - `changes`: starts a mirror, promotes its topics, stops it
 //! - `comparison`: compares partitions with the source's; `compacted`: does so before a promotion
+//! - `reversal`: lets a former primary follow its standby, and saves what only it has
 //! - `status`: how far the mirrors are, merged from all brokers
 
 mod changes;
 mod compacted;
 mod comparison;
+mod reversal;
 mod status;
 
 pub use changes::{
@@ -15,6 +17,7 @@ pub use changes::{
 };
 pub use compacted::CompactedEnds;
 pub use comparison::{Outcome, Tally};
+pub use reversal::SavedTail;
 pub use status::{
     GroupState, GroupStatus, MirrorStatus, PartitionStatus, Phase, SourceStatus, TopicStatus,
 };

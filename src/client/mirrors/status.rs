@@ -200,6 +200,19 @@ impl Cluster {
         Ok(response.sources.iter().map(|source| source.cluster_id.to_string()).collect())
     }
 
+    /// The ids that the mirrored topics have at their sources, as far as the broker tells them.
+    pub async fn mirrored_topic_ids(
+        &self,
+    ) -> Result<BTreeMap<TopicName, ottla_types::TopicId>, ClientFailure> {
+        let response =
+            self.any().await?.call_at(VERSION, &DescribeMirrorsRequest::default()).await?;
+        ClientFailure::check(response.error_code, response.error_message.as_deref())?;
+        let known = response.topics.iter().filter(|it| !it.source_topic_id.is_nil());
+        Ok(known
+            .map(|it| (TopicName::new(&it.name), ottla_types::TopicId(it.source_topic_id)))
+            .collect())
+    }
+
     async fn mirrors_of(&self, broker: NodeId) -> Result<DescribeMirrorsResponse, ClientFailure> {
         let request = DescribeMirrorsRequest::default();
         let answer = async {

@@ -134,33 +134,8 @@ impl Cluster {
         offsets: &BTreeMap<TopicPartition, Offset>,
         drops_sleepers: bool,
     ) -> Result<BTreeMap<TopicPartition, Result<(), ClientFailure>>, ClientFailure> {
-        let partition = |(partition_index, start_offset)| AlterShareGroupOffsetsRequestPartition {
-            partition_index,
-            start_offset,
-        };
-        let topics = by_topic(offsets.iter().map(|(place, offset)| (place.clone(), offset.0)));
-        let topics = topics.into_iter().map(|(name, all)| AlterShareGroupOffsetsRequestTopic {
-            topic_name: name.as_str().into(),
-            partitions: all.into_iter().map(partition).collect(),
-        });
-        let request = &AlterShareGroupOffsetsRequest {
-            group_id: group.into(),
-            topics: topics.collect(),
-            drops_sleepers,
-        };
         self.call_coordinator(group, |connection, _| async move {
-            let response = connection.call(request).await?;
-            ClientFailure::check(response.error_code, response.error_message.as_deref())?;
-            let mut all = BTreeMap::new();
-            for topic in &response.responses {
-                for one in &topic.partitions {
-                    all.insert(
-                        TopicPartition::new(topic.topic_name.as_str(), one.partition_index),
-                        ClientFailure::check(one.error_code, one.error_message.as_deref()),
-                    );
-                }
-            }
-            Ok(all)
+            reset_offsets(&connection, group, offsets, drops_sleepers).await
         })
         .await
     }
@@ -188,6 +163,41 @@ impl Cluster {
         })
         .await
     }
+}
+
+/// One attempt of [`Cluster::reset_share_offsets`].
+pub(crate) async fn reset_offsets(
+    coordinator: &ottla_net::client::BrokerClient,
+    group: &str,
+    offsets: &BTreeMap<TopicPartition, Offset>,
+    drops_sleepers: bool,
+) -> Result<BTreeMap<TopicPartition, Result<(), ClientFailure>>, ClientFailure> {
+    let partition = |(partition_index, start_offset)| AlterShareGroupOffsetsRequestPartition {
+        partition_index,
+        start_offset,
+    };
+    let topics = by_topic(offsets.iter().map(|(place, offset)| (place.clone(), offset.0)));
+    let topics = topics.into_iter().map(|(name, all)| AlterShareGroupOffsetsRequestTopic {
+        topic_name: name.as_str().into(),
+        partitions: all.into_iter().map(partition).collect(),
+    });
+    let request = AlterShareGroupOffsetsRequest {
+        group_id: group.into(),
+        topics: topics.collect(),
+        drops_sleepers,
+    };
+    let response = coordinator.call(&request).await?;
+    ClientFailure::check(response.error_code, response.error_message.as_deref())?;
+    let mut all = BTreeMap::new();
+    for topic in &response.responses {
+        for one in &topic.partitions {
+            all.insert(
+                TopicPartition::new(topic.topic_name.as_str(), one.partition_index),
+                ClientFailure::check(one.error_code, one.error_message.as_deref()),
+            );
+        }
+    }
+    Ok(all)
 }
 
 /// The result of a request about one group.

@@ -8,12 +8,13 @@ use serde::{Deserialize, Serialize};
 use crate::machine::mirror_command::AlterMirrors;
 use crate::machine::partial_log::PartialLog;
 use ottla_metadata::{
-    AccessRecord, Cause, ConfigResource, Endpoint, FeatureRange, LeaderRecoveryState,
+    AccessRecord, Cause, ConfigResource, Endpoint, FeatureRange, LeaderRecoveryState, RestorePhase,
+    RestoreSource, RestoredPartition,
 };
 use ottla_security::acl::{Acl, AclFilter};
 use ottla_types::{
     BrokerEpoch, DirectoryId, IncarnationId, LeaderEpoch, NodeId, Offset, PartitionEpoch,
-    PartitionId, TopicId, TopicPartition,
+    PartitionId, ProducerId, TopicId, TopicPartition,
 };
 
 /// A requested change. The requester's authorization was checked before.
@@ -176,6 +177,8 @@ pub enum Command {
     /// A broker reports how many brokers its metadata has (rule `revocation`). Since version 8 of the RPC between nodes.
     /// Answer: Done.
     ReportKnownBrokers(KnownBrokers),
+    /// A step of the restore from a lost cluster's objects. Since version 8 of the RPC between nodes. Answer: Done.
+    Restore(RestoreStep),
 }
 
 /// The number of registered brokers in one broker's metadata.
@@ -474,4 +477,34 @@ impl LogEnd {
     pub fn of_stand_in(end: Offset) -> Offset {
         Offset(!end.0)
     }
+}
+
+/// A step of a restore.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RestoreStep {
+    /// Changes nothing, and refuses whatever `Begin` and these `Topic`s would refuse.
+    Check {
+        source: RestoreSource,
+        topics: Vec<NewTopic>,
+    },
+    Begin {
+        source: RestoreSource,
+        next_producer_id: ProducerId,
+    },
+    /// Creates a topic, unless it exists or was deleted since.
+    Topic(RestoredTopic),
+    /// Goes on to a later phase.
+    Reach(RestorePhase),
+}
+
+/// A topic of the lost cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoredTopic {
+    pub topic: NewTopic,
+    /// Objects have it in their keys and footers.
+    pub id: TopicId,
+    /// The first epoch of its leaders here.
+    pub leader_epoch: LeaderEpoch,
+    /// The partitions that do not begin at offset 0.
+    pub starts: Vec<(PartitionId, RestoredPartition)>,
 }

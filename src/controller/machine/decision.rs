@@ -1,6 +1,6 @@
 //! The consequences of one command.
 
-use crate::machine::reply::Reply;
+use crate::machine::reply::{ControllerRefusal, Reply};
 use crate::machine::situation::Note;
 use ottla_metadata::MetadataRecord;
 
@@ -18,6 +18,39 @@ pub struct Decision {
     pub notes: Vec<Note>,
     /// The answer, to be sent once the records are committed.
     pub reply: Reply,
+}
+
+impl Decision {
+    /// The decision about a command that is accepted or refused as a whole.
+    pub(super) fn of(groups: Result<Groups, ControllerRefusal>) -> Decision {
+        let (mut groups, reply) = match groups {
+            Ok(groups) => (groups, Reply::Done),
+            Err(refusal) => (Vec::new(), Reply::Refused(refusal)),
+        };
+        groups.retain(|group| !group.is_empty());
+        Decision { groups, notes: Vec::new(), reply }
+    }
+
+    /// Returns the records of a decision about several topics, or the first refusal in it. `about` adds the topic's name.
+    pub(super) fn whole(
+        self,
+        about: fn(&str, ControllerRefusal) -> ControllerRefusal,
+    ) -> Result<Groups, ControllerRefusal> {
+        let refusal = match self.reply {
+            Reply::Refused(refusal) => Some(refusal),
+            Reply::CreatedTopics(all) => {
+                all.into_iter().find_map(|it| Some(about(&it.name, it.result.err()?)))
+            }
+            Reply::CreatedPartitions(all) => {
+                all.into_iter().find_map(|it| Some(about(&it.topic, it.result.err()?)))
+            }
+            Reply::AlteredConfigs(all) => {
+                all.into_iter().find_map(|it| Some(about(&it.resource.name(), it.result.err()?)))
+            }
+            _ => None,
+        };
+        refusal.map_or(Ok(self.groups), Err)
+    }
 }
 
 /// Maximum number of partition changes in one entry of the metadata log.

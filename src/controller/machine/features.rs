@@ -7,7 +7,7 @@ use crate::machine::{
 };
 use ottla_metadata::features::{
     self, HALTS_ARE_STORED, KRAFT_LEVEL, KRAFT_VERSION, METADATA_VERSION, MIRROR_VERSION,
-    MIRRORS_NEED, REMOTE_VERSION, SHARE_VERSION, level_name, range,
+    MIRRORS_NEED, REMOTE_VERSION, SHARE_VERSION, STANDBYS_ARE_STORED, level_name, range,
 };
 use ottla_metadata::topic_name::SHARE_GROUP_STATE;
 use ottla_metadata::{FeatureRange, Image, MetadataRecord};
@@ -165,6 +165,9 @@ fn check_mirrors(
              cluster has: delete or promote the halted topics first.",
             topic.source_topic
         )
+    } else if name == MIRROR_VERSION && *level < STANDBYS_ARE_STORED && image.mirrors.has_standbys()
+    {
+        "The cluster is a standby, or has reversed topics: promote them first.".to_owned()
     } else if (name == MIRROR_VERSION || name == METADATA_VERSION)
         && wanted(MIRROR_VERSION) > 0
         && wanted(METADATA_VERSION) < MIRRORS_NEED

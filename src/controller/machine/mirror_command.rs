@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use ottla_metadata::Mirror;
-use ottla_types::{LeaderEpoch, Offset, PartitionId, TopicId, TopicName};
+use ottla_metadata::{AccessRecord, Mirror, Truncation};
+use ottla_types::{LeaderEpoch, Offset, PartitionId, TopicId, TopicIdPartition, TopicName};
 
 /// A change of mirrors. It is accepted or refused as a whole.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +38,30 @@ pub enum AlterMirrors {
     Stop { source_cluster_id: String },
     /// Stores that partitions have diverged from their source, or agree with it again.
     ReportDivergence { reports: Vec<DivergenceReport> },
+    /// As `Start`, with what only a standby has.
+    StartStandby(StartStandby),
+    /// Changes ACLs, quotas and users as the source has. It is refused unless this cluster is its standby.
+    FollowAccess { source_cluster_id: String, records: Vec<AccessRecord> },
+    /// Lets halted partitions of reversed topics go on, without the records that only they have. Each truncation counts
+    /// only in its leader epoch: another leader may have records that are not saved.
+    Truncate { partitions: Vec<(TopicIdPartition, Truncation)> },
+}
+
+/// The start of a mirror that copies access, or reverses topics.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StartStandby {
+    pub mirror: Mirror,
+    pub topics: Vec<NewMirroredTopic>,
+    pub reversed: Vec<ReversedTopic>,
+    pub copies_access: bool,
+    pub validate_only: bool,
+}
+
+/// A topic here that the source has mirrored and promoted. It becomes read-only, with all its partitions halted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReversedTopic {
+    pub topic_id: TopicId,
+    pub source_topic_id: Option<TopicId>,
 }
 
 /// A topic of the source, to be created here under the same name.

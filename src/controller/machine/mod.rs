@@ -13,6 +13,7 @@
 //! - `reassign`: replicas move to other brokers; [`balancing`]: the cluster does so by itself
 //! - `directories`: failed, full and cordoned data directories, and where replicas really lie (KIP-858)
 //! - `mirrors`: mirrors of other clusters, and the promotion of their topics
+//! - `restore`: an empty cluster gets the topics of a lost one
 //! - `remote_topic`: what may not be done to `__remote_log_metadata`; `audit_topic`: to `__ottla_audit`
 //! - `features`: the feature levels of the cluster; `tiering`: which topics may be tiered
 //! - `once`: clients' commands are carried out once, however often they are sent
@@ -59,6 +60,7 @@ mod recovery;
 mod remote_topic;
 mod replicas;
 mod reply;
+mod restore;
 mod settings;
 mod situation;
 #[cfg(test)]
@@ -81,14 +83,16 @@ pub use command::{
     AlterAccess, AlterConfigs, AlterPartition, AlterPartitionItem, AssignedDirectory, BalanceStep,
     Command, ConfigChange, ConfigOperation, ElectionType, FeatureUpdate, FeatureUpdateKind,
     FenceCause, IsrMember, KnownBrokers, LogEnd, NewPartitions, NewReplicas, NewToken, NewTopic,
-    OwnMove, PreviousRun, RegisterBroker, RegisteredDirectory, TopicAssignment, TopicRef,
+    OwnMove, PreviousRun, RegisterBroker, RegisteredDirectory, RestoreStep, RestoredTopic,
+    TopicAssignment, TopicRef,
 };
 pub use create_topics::MAX_PARTITIONS_PER_REQUEST;
 pub use decision::{Decision, MAX_PARTITION_CHANGES};
 pub use directories::is_dispensable;
 pub use first_leaders::awaited_brokers;
 pub use mirror_command::{
-    AlterMirrors, DivergenceReport, FollowedTopic, NewMirroredTopic, SealedEnd,
+    AlterMirrors, DivergenceReport, FollowedTopic, NewMirroredTopic, ReversedTopic, SealedEnd,
+    StartStandby,
 };
 pub use once::decide_once;
 pub use partial_log::PartialLog;
@@ -163,6 +167,7 @@ pub fn decide(situation: &Situation<'_>, command: Command) -> Decision {
         Command::ReportKnownBrokers(report) => brokers::report_known(situation, report),
         Command::Balance(step) => balancing::take(situation, step),
         Command::AlterMirrors(change) => mirrors::alter(situation, change),
+        Command::Restore(step) => restore::take(situation, step),
     }
 }
 

@@ -7,7 +7,8 @@ use uuid::Uuid;
 
 use crate::machine::{
     AlterAccess, AlterMirrors, AlteredConfig, Command, ControllerRefusal, CreatedPartitions,
-    CreatedTopic, Decision, DeletedTopic, Reply, Situation, TopicRef, TopicSummary, decide,
+    CreatedTopic, Decision, DeletedTopic, Reply, Situation, StartStandby, TopicRef, TopicSummary,
+    decide,
 };
 use ottla_metadata::{DoneCommand, MetadataRecord};
 use ottla_types::{ErrorCode, TopicId};
@@ -40,6 +41,7 @@ impl Command {
             | Command::UnregisterBroker { .. }
             | Command::AlterMirrors(
                 AlterMirrors::Start { validate_only: false, .. }
+                | AlterMirrors::StartStandby(StartStandby { validate_only: false, .. })
                 | AlterMirrors::Seal { .. }
                 | AlterMirrors::Stop { .. },
             )

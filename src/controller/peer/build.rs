@@ -52,7 +52,7 @@ pub const VERSIONS: &[Version] = &[
                   brokers ask for their last registration, and report their logs of offline partitions, \
                   and how much is left of partial ones; the controller confirms coordinators' leader epochs; \
                   brokers open the connections for their metadata, and report how many brokers they know; \
-                  leaders report the halts of mirrored partitions",
+                  leaders report the halts of mirrored partitions; standbys and restores",
     },
 ];
 
@@ -91,6 +91,9 @@ pub const KNOWN_BROKERS: u16 = 8;
 
 /// The first version in which leaders report that mirrored partitions have diverged.
 pub const MIRROR_HALTS: u16 = 8;
+
+/// The first version with standbys, reversed mirrors and restores.
+pub const DISASTER_RECOVERY: u16 = 8;
 
 /// A node's description of its build, sent to every node that it meets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,8 +5,8 @@ use std::io;
 
 use crate::machine::{AlterMirrors, Command};
 use crate::peer::build::{
-    AGREED_TIME, COMPARED_LOGS, CONFIRMED_EPOCHS, FIRST, KNOWN_BROKERS, MIRROR_HALTS, MIRRORS,
-    OLD_COPIES, PARTIAL_LOGS, TAKEOVER,
+    AGREED_TIME, COMPARED_LOGS, CONFIRMED_EPOCHS, DISASTER_RECOVERY, FIRST, KNOWN_BROKERS,
+    MIRROR_HALTS, MIRRORS, OLD_COPIES, PARTIAL_LOGS, TAKEOVER,
 };
 use crate::peer::frame::{self, frame};
 use crate::peer::message::{PeerRequest, PeerResponse, Submission};
@@ -67,6 +67,12 @@ fn since_command(submission: &Submission) -> u16 {
         | Command::CordonDirectories { .. }
         | Command::Balance(_) => 6,
         Command::AlterMirrors(AlterMirrors::ReportDivergence { .. }) => MIRROR_HALTS,
+        Command::AlterMirrors(
+            AlterMirrors::StartStandby(_)
+            | AlterMirrors::FollowAccess { .. }
+            | AlterMirrors::Truncate { .. },
+        )
+        | Command::Restore(_) => DISASTER_RECOVERY,
         Command::AlterMirrors(_) => MIRRORS,
         Command::ReportKnownBrokers(_) => KNOWN_BROKERS,
     }

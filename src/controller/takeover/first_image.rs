@@ -77,7 +77,8 @@ fn carried_over(record: MetadataRecord) -> Option<MetadataRecord> {
         | MetadataRecord::TopicRemoved { .. }
         | MetadataRecord::CommandDone(_)
         | MetadataRecord::Balancing(_)
-        | MetadataRecord::Mirror(_) => None,
+        | MetadataRecord::Mirror(_)
+        | MetadataRecord::Restore(_) => None,
     }
 }
 

@@ -47,10 +47,13 @@ impl Loose {
         pages: impl Iterator<Item = &'a PageHeader>,
         now: TimestampMs,
     ) -> SleeperSummary {
-        let loose = self.sleepers.values().map(|it| (it.has_time() && it.due > now, 1));
-        let paged = pages.map(|page| (page.last.due > now, i64::from(page.count)));
+        let loose = self.sleepers.values().map(|it| (it.has_time() && it.due > now, 1, it.offset));
+        let paged = pages.map(|it| (it.last.due > now, i64::from(it.count), it.lowest_offset));
         let mut summary = SleeperSummary { lost: self.losses.count, ..SleeperSummary::default() };
-        for (is_sleeping, count) in loose.chain(paged) {
+        for (is_sleeping, count, offset) in loose.chain(paged) {
+            if summary.sleeping + summary.due == 0 || offset < summary.lowest_offset {
+                summary.lowest_offset = offset;
+            }
             match is_sleeping {
                 true => summary.sleeping += count,
                 false => summary.due += count,

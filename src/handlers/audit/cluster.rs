@@ -1,4 +1,4 @@
-//! The audit events of nodes and mirrors.
+//! The audit events of nodes, mirrors and restores.
 
 use super::recorder::{Recorder, joined};
 use super::recording::Audited;
@@ -6,8 +6,12 @@ use ottla_protocol::messages::add_raft_voter::AddRaftVoterRequest;
 use ottla_protocol::messages::remove_raft_voter::RemoveRaftVoterRequest;
 use ottla_protocol::messages::unregister_broker::UnregisterBrokerRequest;
 use ottla_protocol::messages::unregister_controller::UnregisterControllerRequest;
-use ottla_protocol::own::alter_mirrors::{AlterMirrorsRequest, COMPARE, PROMOTE, START};
-use ottla_security::audit::Activity::{Create, Delete, Update};
+use ottla_protocol::own::alter_mirrors::{
+    AlterMirrorsRequest, COMPARE, PROMOTE, REVERSE, REVERSE_STANDBY, START, START_STANDBY,
+    TRUNCATE, USERS,
+};
+use ottla_protocol::own::restore_cluster::RestoreClusterRequest;
+use ottla_security::audit::Activity::{Create, Delete, Other, Update};
 
 /// The progress of a promotion that has changed nothing, and of one that is done.
 const WAITING: i8 = 0;
@@ -42,16 +46,22 @@ impl Audited for AlterMirrorsRequest {
         let progress = response.filter(|it| it.error_code == 0).map(|it| it.progress);
         let (activity, action) = match (self.action, progress) {
             (START, _) => (Create, "start"),
+            (START_STANDBY, _) => (Create, "start as a standby"),
+            (REVERSE, _) => (Create, "reverse"),
+            (REVERSE_STANDBY, _) => (Create, "reverse as a standby"),
+            (USERS, _) => (Other, "read the credentials of users for"),
+            (TRUNCATE, _) => (Delete, "truncate"),
             (PROMOTE, Some(WAITING)) => return,
             (PROMOTE, Some(PROMOTED)) => (Update, "complete the promotion of"),
             (PROMOTE, _) => (Update, "begin the promotion of"),
             _ => (Delete, "stop"),
         };
         let action = format!("{}{action}", if self.is_forced { "forcibly " } else { "" });
-        // Tools repeat the request until the promotion is complete.
-        recorder.is_routine = self.action == PROMOTE;
+        // Tools repeat the request until the promotion is complete, and a standby asks for the users all the time.
+        recorder.is_routine = matches!(self.action, PROMOTE | USERS);
         // Without topics a request is about all, and only its response names them.
-        let mut name = joined(response.iter().flat_map(|it| &it.topics).map(|it| &*it.name));
+        let names = response.iter().flat_map(|it| &it.topics).map(|it| &*it.name);
+        let mut name = joined(names.chain(self.tails.iter().map(|it| &*it.topic)));
         let source = response.map(|it| &*it.source_cluster_id).filter(|it| !it.is_empty());
         let source = self.source.as_deref().or(source);
         if name.is_empty() {
@@ -76,5 +86,22 @@ impl Audited for AlterMirrorsRequest {
             joined(details),
             response.map(|it| it.error_code),
         );
+    }
+}
+
+/// The URL stays out: it may have a secret by mistake.
+impl Audited for RestoreClusterRequest {
+    fn is_change(&self) -> bool {
+        !self.validate_only
+    }
+
+    fn record(&self, response: Option<&Self::Response>, recorder: &mut Recorder) {
+        let action = if self.hands_over {
+            (Update, "take over the objects of")
+        } else {
+            (Create, "restore")
+        };
+        let name = response.map_or("", |it| &*it.cluster_id);
+        recorder.record(action, ("Cluster", name), String::new(), response.map(|it| it.error_code));
     }
 }

@@ -71,6 +71,7 @@ pub(super) fn with_audit(row: DispatchRow, parts: &Parts) -> DispatchRow {
         OffsetDelete => recording::<offset_delete::OffsetDeleteRequest>,
         RemoveRaftVoter => recording::<remove_raft_voter::RemoveRaftVoterRequest>,
         RenewDelegationToken => recording::<renew_delegation_token::RenewDelegationTokenRequest>,
+        RestoreCluster => recording::<ottla_protocol::own::restore_cluster::RestoreClusterRequest>,
         UnregisterBroker => recording::<unregister_broker::UnregisterBrokerRequest>,
         UnregisterController => recording::<unregister_controller::UnregisterControllerRequest>,
         UpdateFeatures => recording::<update_features::UpdateFeaturesRequest>,

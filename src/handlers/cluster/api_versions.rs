@@ -13,6 +13,7 @@ use std::time::Duration;
 use crate::dispatch::{Call, Handler, Outcome};
 use ottla_metadata::MetadataSource;
 use ottla_metadata::features::{OWN, shown};
+use ottla_net::client::SOFTWARE_NAME;
 use ottla_net::requester::Requester;
 use ottla_net::server::ClientSoftware;
 use ottla_protocol::ApiKey;
@@ -61,6 +62,7 @@ impl Handler for ApiVersions {
                 ..Default::default()
             };
         }
+        response.serves_standbys = *call.request.client_software_name == *SOFTWARE_NAME;
         if self.is_elsewhere(&call.request) {
             response = ApiVersionsResponse {
                 error_code: ErrorCode::RebootstrapRequired.code(),

@@ -1,5 +1,5 @@
-//! AlterMirrors (key 10007), version 0, Ottla's own and not advertised: starts a mirror, promotes its topics,
-//! or stops it. A promotion that has begun goes on even if nobody asks for it any more.
+//! AlterMirrors (key 10007), version 0, Ottla's own and not advertised: starts or reverses a mirror, promotes its
+//! topics, or stops it. A promotion that has begun goes on even if nobody asks for it any more.
 
 use std::sync::Arc;
 
@@ -8,7 +8,8 @@ use crate::refusals::code_and_message;
 use ottla_controller::machine::ControllerRefusal;
 use ottla_mirror::MirrorDriver;
 use ottla_protocol::own::alter_mirrors::{
-    AlterMirrorsRequest, AlterMirrorsResponse, COMPARE, PROMOTE, START, STOP,
+    AlterMirrorsRequest, AlterMirrorsResponse, COMPARE, PROMOTE, REVERSE, REVERSE_STANDBY, START,
+    START_STANDBY, STOP, TRUNCATE, USERS,
 };
 use ottla_types::ErrorCode;
 
@@ -27,7 +28,11 @@ impl Handler for AlterMirrors {
         // In turn, so that one client opens no more than one set of connections to a source.
         Outcome::in_turn(async move {
             let outcome = match request.action {
-                START => self.driver.start(&request, &context).await,
+                START | START_STANDBY | REVERSE | REVERSE_STANDBY => {
+                    self.driver.start(&request, &context).await
+                }
+                TRUNCATE => self.driver.truncate(&request, &context).await,
+                USERS => self.driver.users(),
                 PROMOTE => self.driver.promote(&request, &context).await,
                 STOP => self.driver.stop(&request, &context).await,
                 COMPARE => self.driver.compare(&request).await,

@@ -5,11 +5,13 @@ use ottla_node::security::Rights;
 use ottla_protocol::own::describe_remote_logs::{
     DescribeRemoteLogsRequest, DescribeRemoteLogsResponse, DescribedRemoteLog, StoreUsage,
 };
+use ottla_protocol::own::restore_cluster::RestoreClusterRequest;
 use ottla_protocol::own::verify_remote_log::VerifyRemoteLogRequest;
 use ottla_security::acl::Operation::{ClusterAction, Describe};
 use ottla_security::acl::ResourceType::{Cluster, Topic};
 
 whole! {
+    RestoreClusterRequest, Alter Cluster, ClusterAuthorizationFailed + error_message;
     VerifyRemoteLogRequest, Alter Cluster, ClusterAuthorizationFailed + error_message;
 }
 

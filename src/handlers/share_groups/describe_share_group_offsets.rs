@@ -184,6 +184,7 @@ fn described(
             sleeping: summary.map_or(0, |it| it.sleepers.sleeping),
             lost_sleepers: summary.map_or(0, |it| it.sleepers.lost),
             due_sleepers: summary.map_or(0, |it| it.sleepers.due),
+            lowest_sleeper_offset: summary.map_or(0, |it| it.sleepers.lowest_offset.0),
             ..Default::default()
         }
     });

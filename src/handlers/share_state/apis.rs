@@ -166,5 +166,6 @@ fn fill_summary(result: &mut ReadStateSummaryPartitionResult, response: StateRes
         result.sleeping = summary.sleepers.sleeping;
         result.due_sleepers = summary.sleepers.due;
         result.lost_sleepers = summary.sleepers.lost;
+        result.lowest_sleeper_offset = summary.sleepers.lowest_offset.0;
     }
 }

@@ -18,8 +18,8 @@ use crate::object::snapshot::ProducerSnapshot;
 use crate::stored::format::{AbortedEntry, EpochEntry, ProducerEntry, from_bytes, to_bytes};
 use crate::stored::{aborted_entry, aborted_of, producer_entry, producer_state};
 use ottla_protocol::Message;
-use ottla_types::remote::RemoteSegment;
-use ottla_types::{LeaderEpoch, Offset, ProducerId, TimestampMs, TopicIdPartition};
+use ottla_types::remote::{ObjectKey, RemoteSegment, RemoteSegmentState};
+use ottla_types::{LeaderEpoch, NodeId, Offset, ProducerId, TimestampMs, TopicIdPartition};
 
 /// The last bytes of every object.
 const MAGIC: [u8; 4] = *b"OTLA";
@@ -145,16 +145,12 @@ pub struct ObjectIndex {
 impl ObjectIndex {
     /// The number of the object's last bytes that [`ObjectIndex::decode`] needs, as `tail`, which is some of them, says.
     pub fn tail_bytes(segment: &RemoteSegment, tail: &[u8]) -> Result<u64, ObjectDamage> {
-        let trailer = tail.last_chunk::<TRAILER_BYTES>().filter(|it| it.ends_with(&MAGIC));
-        let Some(&[a, b, c, d, e, f, g, h, ..]) = trailer else {
-            return Err(ObjectDamage("it does not end with a footer".to_owned()));
-        };
-        if u32::from_be_bytes([e, f, g, h]) != segment.footer_crc {
+        let (size_bytes, crc) = trailer_of(tail)?;
+        if crc != segment.footer_crc {
             return Err(ObjectDamage("its footer is not the one that was uploaded".to_owned()));
         }
-        let size_bytes = u64::from(u32::from_be_bytes([a, b, c, d])) + TRAILER_BYTES as u64;
         if size_bytes > u64::from(segment.footer_bytes).min(MAX_INDEX_BYTES) {
-            return Err(ObjectDamage(format!("its footer claims an index of {size_bytes} bytes")));
+            return Err(too_large(size_bytes));
         }
         Ok(size_bytes)
     }
@@ -187,6 +183,49 @@ impl ObjectIndex {
             return Err(ObjectDamage("its index has other offsets or sizes".to_owned()));
         }
         Ok(index)
+    }
+
+    /// The number of an object's last bytes that [`ObjectIndex::describe`] needs, as `tail`, which is some of them, says.
+    pub fn bytes_to_describe(tail: &[u8]) -> Result<u64, ObjectDamage> {
+        match trailer_of(tail)?.0 {
+            size_bytes @ ..=MAX_INDEX_BYTES => Ok(size_bytes),
+            size_bytes => Err(too_large(size_bytes)),
+        }
+    }
+
+    /// Describes an object that the cluster's metadata lacks, from its key, its size and its last bytes.
+    pub fn describe(
+        key: &ObjectKey,
+        size_bytes: u64,
+        tail: &[u8],
+    ) -> Result<RemoteSegment, ObjectDamage> {
+        let (tail_bytes, footer_crc) = trailer_of(tail)?;
+        let start = (tail.len() as u64).checked_sub(tail_bytes).ok_or(too_large(tail_bytes))?;
+        let bytes = &tail[start as usize..tail.len() - TRAILER_BYTES];
+        let position = size_bytes.saturating_sub(tail_bytes);
+        let section = Section { position, size_bytes: bytes.len() as u32, crc: footer_crc };
+        let (index, _) = Self::lay_out(&section.decode("its index", bytes)?);
+        let data_bytes = index.producers.position;
+        let footer_bytes = size_bytes.checked_sub(data_bytes).and_then(|it| it.try_into().ok());
+        let segment = RemoteSegment {
+            id: key.id,
+            state: RemoteSegmentState::CopyFinished,
+            start_offset: key.start_offset,
+            next_offset: key.next_offset,
+            max_timestamp: index
+                .chunks
+                .iter()
+                .map(|it| it.max_timestamp)
+                .fold(TimestampMs::NONE, Ord::max),
+            broker: NodeId::NONE,
+            leader_epoch: key.leader_epoch,
+            epochs: index.epochs.into(),
+            data_bytes,
+            footer_bytes: footer_bytes.unwrap_or(0),
+            footer_crc,
+            upload_id: None,
+        };
+        Self::decode(key.partition, &segment, tail).map(|_| segment)
     }
 
     /// Gives each section its position. Also returns the position behind the last.
@@ -227,6 +266,20 @@ impl ObjectIndex {
         let forgotten = Forgotten { highest, incomplete: is_incomplete };
         Ok(ProducerSnapshot { states: states.collect(), forgotten })
     }
+}
+
+/// Returns the size of the index with the trailer, and the index's checksum.
+fn trailer_of(tail: &[u8]) -> Result<(u64, u32), ObjectDamage> {
+    let trailer = tail.last_chunk::<TRAILER_BYTES>().filter(|it| it.ends_with(&MAGIC));
+    let Some(&[a, b, c, d, e, f, g, h, ..]) = trailer else {
+        return Err(ObjectDamage("it does not end with a footer".to_owned()));
+    };
+    let size_bytes = u64::from(u32::from_be_bytes([a, b, c, d])) + TRAILER_BYTES as u64;
+    Ok((size_bytes, u32::from_be_bytes([e, f, g, h])))
+}
+
+fn too_large(size_bytes: u64) -> ObjectDamage {
+    ObjectDamage(format!("its footer claims an index of {size_bytes} bytes"))
 }
 
 pub(super) fn encode_producers(snapshot: &ProducerSnapshot) -> Vec<u8> {

@@ -8,9 +8,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::error::ReadError;
-use crate::known::applied::{note_producer, note_stored};
+use crate::known::applied::note_stored;
 use crate::known::producers::Producers;
-use crate::known::transactions::Transactions;
 use crate::object::candidate::UploadCandidate;
 use crate::object::footer::{
     ObjectChunkEntry, ObjectIndexEntry, encode_aborted, encode_index, encode_producers,
@@ -22,7 +21,7 @@ use crate::segment::scan::misplaced;
 use crate::stored::format::EpochEntry;
 use ottla_record::{Batch, BatchSpan, batches};
 use ottla_types::remote::RemoteSegmentId;
-use ottla_types::{Offset, ProducerId, TimestampMs};
+use ottla_types::{Offset, TimestampMs};
 
 /// The most bytes in a chunk, unless one batch has more. Each costs a request when it is read back.
 const CHUNK_BYTES: usize = 4 << 20;
@@ -288,20 +287,7 @@ impl Log {
         chunk: &Bytes,
         offsets: &Range<Offset>,
     ) -> ProducerSnapshot {
-        let mut producers = Producers::from_parts(before.states, before.forgotten);
-        if let Some(mirrored) = self.mirrored() {
-            producers.set_mirrored(mirrored);
-        }
-        let now = self.shared.clock.wall();
-        for batch in batches(chunk).flatten().filter(|it| offsets.contains(&it.header.base_offset))
-        {
-            // Seen now, as by a follower's append: the timestamps of a backfill would expire the producer at once.
-            if batch.header.producer_id != ProducerId::NONE {
-                let transactions = &mut Transactions::default();
-                note_producer(&mut producers, transactions, &batch.header, &batch.bytes, now);
-            }
-        }
-        ProducerSnapshot { states: producers.states().clone(), forgotten: producers.forgotten() }
+        before.after(chunk, offsets, self.mirrored(), self.shared.clock.wall())
     }
 
     /// The producers at `offset`, below the local start, as far as this log remembers them. None has an open

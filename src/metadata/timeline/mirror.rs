@@ -38,6 +38,21 @@ pub(super) fn change(before: &Image, record: &MirrorRecord) -> Option<String> {
             let ids: Vec<TopicId> = topics.iter().map(|(id, _)| *id).collect();
             format!("promoted, producers may write to {}", named(&ids))
         }
+        MirrorRecord::Standby { cluster_id } => {
+            format!("ACLs, quotas, users and settings of groups follow cluster {cluster_id}")
+        }
+        MirrorRecord::Reversed { topic_id, truncations } => {
+            let known = before.mirrors.truncations(*topic_id);
+            let new =
+                truncations.iter().filter(|(at, it)| known.and_then(|all| all.get(at)) != Some(it));
+            let new = Vec::from_iter(
+                new.map(|(at, it)| format!("partition {at} to offset {}", it.offset)),
+            );
+            match new.is_empty() {
+                true => format!("{} is reversed, and read-only", named(&[*topic_id])),
+                false => format!("{} is truncated: {}", named(&[*topic_id]), first_of(new, FEW)),
+            }
+        }
     };
     Some(format!("{MIRROR_NOTICE}{change}"))
 }

@@ -114,6 +114,7 @@ impl Observed {
             | MetadataRecord::ClusterFormed { .. }
             | MetadataRecord::TakenOver
             | MetadataRecord::ProducerIds { .. }
+            | MetadataRecord::Restore(_)
             | MetadataRecord::CommandDone(_) => {}
             MetadataRecord::Balancing(balancing) => {
                 self.facts.extend(balance::facts(image, balancing));

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::PartitionStatus;
 use crate::driver::parts::{Findings, MirrorDriver, driver_of};
+use crate::driver::words::sentence;
 use ottla_client::mirrors::Phase;
 use ottla_metadata::{Image, Mirror, MirrorPhase, Topic};
 use ottla_protocol::Str;
@@ -47,6 +48,7 @@ impl MirrorDriver {
             Some(DescribedMirroredTopic {
                 name: topic.name.as_str().into(),
                 source_cluster_id: (&mirrored.source_cluster_id).into(),
+                source_topic_id: mirrored.source_topic_id.unwrap_or(TopicId::ZERO).0,
                 phase: phase as i8,
                 partition_count: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
                 partitions: match phase == Phase::Promoted {
@@ -92,6 +94,7 @@ fn source(mirror: &Mirror, findings: &Findings, now: Monotonic) -> DescribedSour
         problems: findings
             .problems
             .iter()
+            .chain(&findings.standby_problem)
             .chain(&findings.after_promotion)
             .map(Into::into)
             .collect(),
@@ -99,6 +102,11 @@ fn source(mirror: &Mirror, findings: &Findings, now: Monotonic) -> DescribedSour
             .settings_left
             .iter()
             .chain(&findings.others_left)
+            .chain(&sentence(
+                "topics that are not mirrored",
+                findings.unmirrored.iter().flatten(),
+                "",
+            ))
             .map(Into::into)
             .collect(),
         groups: findings.groups.clone(),

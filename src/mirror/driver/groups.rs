@@ -1,4 +1,4 @@
-//! Copies the committed offsets of a source's groups.
+//! Copies the committed offsets of a source's groups, and where its share groups have their first unfinished records.
 //!
 //! An offset is never ahead of the records that are here: a consumer would find it out of range, and jump. Nor is
 //! it ahead of those in other partitions (`held`). The coordinators here decide which groups are in use, and left
@@ -11,10 +11,11 @@ use crate::driver::held::{Held, Offsets, coming, limit_of};
 use crate::driver::parts::MirrorDriver;
 use crate::driver::source_view::{Listing, SourceView, topics_from, within};
 use crate::driver::words::sentence;
-use ottla_client::ClientFailure;
+use ottla_client::groups::PerGroup;
 use ottla_client::groups::listing::AnyGroup;
 use ottla_client::groups::positions::{PerPartition, Position, Positions};
 use ottla_client::mirrors::{GroupState, MirrorStatus};
+use ottla_client::{ClientFailure, Cluster};
 use ottla_metadata::{Image, Mirror, MirrorPhase, NamePatterns};
 use ottla_protocol::own::describe_mirrors::DescribedMirroredGroup;
 use ottla_types::{ErrorCode, Monotonic, Offset, TopicId, TopicName, TopicPartition};
@@ -42,10 +43,13 @@ pub(super) struct Groups {
     held: Option<Held>,
     /// What `held` waits for.
     wait: Option<String>,
+    /// True if this cluster has no share groups.
+    skips_shares: bool,
 }
 
 #[derive(Debug, Default)]
 struct Group {
+    is_share: bool,
     /// True if the source's last list has it.
     is_listed: bool,
     /// True if it is known only from this cluster. The source may never have had it.
@@ -97,11 +101,6 @@ struct Pass<'a> {
     now: Monotonic,
 }
 
-/// True if a group may have committed offsets, and the mirror wants them.
-pub(super) fn is_copied(mirror: &Mirror, group: &AnyGroup) -> bool {
-    !is_share_group(group) && mirror.groups.matches(&group.group_id)
-}
-
 /// The groups that the mirror's patterns name without a `*`.
 pub(super) fn named_in_full(mirror: &Mirror) -> Vec<&String> {
     let patterns = &mirror.groups;
@@ -111,10 +110,6 @@ pub(super) fn named_in_full(mirror: &Mirror) -> Vec<&String> {
 fn is_being_forced(image: &Image, source: &str) -> bool {
     let mut topics = image.mirrors.topics_of(source);
     topics.any(|(_, it)| matches!(it.phase, MirrorPhase::Sealing { is_forced: true, .. }))
-}
-
-pub(super) fn is_share_group(group: &AnyGroup) -> bool {
-    group.group_type.eq_ignore_ascii_case("share")
 }
 
 impl MirrorDriver {
@@ -139,6 +134,7 @@ impl MirrorDriver {
             false => source.groups().await?,
         };
         self.recall_groups(mirror, groups).await;
+        groups.skips_shares = image.share_version() == 0;
         let ids = groups.take_listed(mirror, listed);
         if ids.is_empty() {
             groups.held = None;
@@ -147,8 +143,15 @@ impl MirrorDriver {
         let mut found = BTreeMap::new();
         for some in ids.chunks(GROUPS_PER_STEP) {
             let some = BTreeSet::from_iter(some.to_vec());
-            let positions = source.cluster.positions_of(&some, is_last);
+            let positions = groups.positions_in(&source.cluster, some, is_last);
             found.extend(within("the offsets of its groups", positions).await?);
+        }
+        // A share group does not know whether it was used here since. So its offsets come only until the promotion.
+        let is_due = |name: &TopicPartition| {
+            image.topic(&name.topic).is_some_and(|it| image.mirrors.is_read_only(it.id))
+        };
+        for (_, positions) in found.iter_mut().filter(|(id, _)| groups.is_share(id)) {
+            positions.iter_mut().for_each(|it| it.retain(|name, _| is_due(name)));
         }
         // Only now: the offsets may stand for results in a topic that is new.
         let listing = source.list(id).await?;
@@ -221,7 +224,7 @@ impl MirrorDriver {
             return;
         };
         // One with members here gets no offsets anyway.
-        for group in here.into_iter().filter(|it| it.state == "Empty" && !is_share_group(it)) {
+        for group in here.into_iter().filter(|it| it.state == "Empty" && !it.is_share()) {
             let guessed = Group { is_guessed: true, ..Group::default() };
             groups.by_id.entry(group.group_id).or_insert(guessed);
         }
@@ -243,7 +246,7 @@ impl MirrorDriver {
             pass.released.is_none() && groups.by_id.get(*id).is_some_and(is_due)
         });
         let waiting: BTreeSet<String> = waiting.map(|(id, _)| (*id).clone()).collect();
-        let here = tokio::time::timeout(PATIENCE, own.positions_of(&waiting, false)).await;
+        let here = tokio::time::timeout(PATIENCE, groups.positions_in(&own, waiting, false)).await;
         let here = here.map_err(|_| "the coordinators of groups here do not answer".to_owned())?;
         let mut here = here.map_err(|failure| format!("offsets cannot be read here: {failure}"))?;
         // Only now: the offsets may be those of a transaction that was aborted here meanwhile.
@@ -271,8 +274,14 @@ impl MirrorDriver {
                 Err(failure) => group.fail("its offsets cannot be read here", &failure, pass.now),
             }
         }
-        let committed =
-            tokio::time::timeout(PATIENCE, own.commit_mirrored(&due, pass.version)).await;
+        let (of_shares, of_others) =
+            due.clone().into_iter().partition(|(id, _)| groups.is_share(id));
+        let committing = async {
+            let mut committed = own.commit_mirrored(&of_others, pass.version).await?;
+            committed.extend(own.reset_share_positions(&of_shares).await?);
+            Ok::<_, ClientFailure>(committed)
+        };
+        let committed = tokio::time::timeout(PATIENCE, committing).await;
         let committed =
             committed.map_err(|_| "the coordinators of groups here do not answer".to_owned())?;
         for (id, outcomes) in
@@ -323,6 +332,23 @@ fn not_beyond(safe: Positions, latest: &Positions) -> Positions {
 }
 
 impl Groups {
+    fn is_share(&self, id: &str) -> bool {
+        self.by_id.get(id).is_some_and(|it| it.is_share)
+    }
+
+    /// Reads the positions of groups of both kinds.
+    async fn positions_in(
+        &self,
+        cluster: &Cluster,
+        ids: BTreeSet<String>,
+        require_stable: bool,
+    ) -> Result<PerGroup<PerPartition<Position>>, ClientFailure> {
+        let (shares, others) = ids.into_iter().partition(|id| self.is_share(id));
+        let mut found = cluster.positions_of(&others, require_stable).await?;
+        found.extend(cluster.share_positions_of(&shares).await?);
+        Ok(found)
+    }
+
     /// Notes the source's groups, and returns those to copy. A list lacks the groups whose coordinator is
     /// changing, and some services list only those with members. So a group that is named in full is always
     /// copied, and one that was listed for as long as it has offsets.
@@ -335,12 +361,13 @@ impl Groups {
             self.by_id.entry(id.clone()).or_default().is_guessed = false;
         }
         for listed in listed {
-            if !is_copied(mirror, &listed) {
+            let is_share = listed.is_share();
+            if !mirror.groups.matches(&listed.group_id) || (is_share && self.skips_shares) {
                 self.by_id.remove(&listed.group_id);
                 continue;
             }
             let group = self.by_id.entry(listed.group_id).or_default();
-            (group.is_listed, group.is_guessed) = (true, false);
+            (group.is_listed, group.is_guessed, group.is_share) = (true, false, is_share);
             group.is_active_at_source = !matches!(listed.state.as_str(), "" | "Empty" | "Dead");
         }
         self.by_id.keys().cloned().collect()

@@ -1,6 +1,5 @@
 //! What a source has besides topics and groups' offsets, and does not come along.
 
-use crate::driver::groups::is_share_group;
 use crate::driver::source_view::{Listing, SourceView, within};
 use crate::driver::words::sentence;
 use ottla_client::configs::{DescribedConfig, Resource, ResourceType};
@@ -16,6 +15,7 @@ pub(super) async fn of_cluster(
     source: &SourceView,
     listing: &Listing,
     here: &BrokerConfig,
+    is_standby: bool,
 ) -> Vec<String> {
     let (cluster, every_acl) = (&source.cluster, AclFilter::default());
     let (acls, users, quotas, transactions, groups, settings) = tokio::join!(
@@ -30,7 +30,11 @@ pub(super) async fn of_cluster(
     let counted = |number: usize, noun: &str, rest: &str| {
         (number > 0).then(|| format!("{}: {rest}", count(number, noun)))
     };
-    let share_groups = groups.unwrap_or_default().into_iter().filter(is_share_group);
+    let share_groups =
+        groups.unwrap_or_default().into_iter().filter(|it| it.is_share() && !is_standby);
+    let (acls, quotas) = (acls.ok().filter(|_| !is_standby), quotas.ok().filter(|_| !is_standby));
+    let has_users = is_standby && source.is_ottla().await == Ok(true);
+    let users = users.ok().filter(|_| !has_users);
     // Every cluster has its own of Kafka's, and the other sentences say what they hold.
     let internal =
         listing.topics.keys().filter(|it| listing.is_internal(it) && !topic_name::is_internal(it));
@@ -40,7 +44,7 @@ pub(super) async fn of_cluster(
         counted(
             users.map_or(0, |all| all.len()),
             "SCRAM user",
-            "no cluster gives out passwords; set them here with 'ottla configs'",
+            "set them here with 'ottla configs'; only a standby of another Ottla gets them",
         ),
         counted(quotas.map_or(0, |all| all.len()), "quota", "set them here with 'ottla configs'"),
         counted(
@@ -48,7 +52,11 @@ pub(super) async fn of_cluster(
             "transactional id",
             "producers get theirs anew when they start here",
         ),
-        sentence("share groups, which begin anew here", share_groups.map(|it| it.group_id), ""),
+        sentence(
+            "the settings of share groups, which only --standby copies",
+            share_groups.map(|it| it.group_id),
+            "",
+        ),
         sentence(
             "settings of the source's brokers that clients may rely on",
             differences(&settings.unwrap_or_default(), here),

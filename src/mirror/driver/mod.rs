@@ -8,11 +8,14 @@
 //! - `rounds`: the driver's loops; `topics`: new topics, partitions and settings; `settings`: which of
 //!   these come along; `groups`: committed offsets; `held`: the records that these wait for; `left_behind`:
 //!   what does not come along
+//! - `standby`: ACLs, quotas, users and groups' settings follow the source
+//! - `reversal`: topics that were this cluster's own follow it; `common_point`: where the two logs part
 //! - `promote`: begins a promotion, or stops a mirror; `readiness`: what a promotion lacks; `sealing`: the
 //!   driver completes it
 //! - `describe`: this broker's part of the status; `differences`: what only the source has
 //! - `words`: lists in sentences
 
+mod common_point;
 mod describe;
 mod differences;
 mod groups;
@@ -21,11 +24,13 @@ mod left_behind;
 mod parts;
 mod promote;
 mod readiness;
+mod reversal;
 mod rights;
 mod rounds;
 mod sealing;
 mod settings;
 mod source_view;
+mod standby;
 mod start;
 mod topics;
 mod words;

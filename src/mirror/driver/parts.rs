@@ -19,7 +19,7 @@ use ottla_node::controller_link::ControllerLink;
 use ottla_node::own_client::OwnClient;
 use ottla_protocol::own::describe_mirrors::DescribedMirroredGroup;
 use ottla_replication::Replicas;
-use ottla_types::{Clock, ErrorCode, Monotonic, NodeId};
+use ottla_types::{Clock, ErrorCode, Monotonic, NodeId, TopicName};
 
 /// The controller's time to decide, and this broker's to learn of it.
 pub(super) const DECISION_WAIT: Duration = Duration::from_secs(20);
@@ -45,6 +45,10 @@ pub struct Findings {
     /// The end of the last round in which the source answered.
     pub contact: Option<Monotonic>,
     pub problems: Vec<String>,
+    /// Why ACLs, quotas, users or settings of groups do not follow it.
+    pub standby_problem: Option<String>,
+    /// Its topics that are not here. None before it has answered.
+    pub unmirrored: Option<Vec<TopicName>>,
     /// What the source has beyond that which was promoted, a sentence each.
     pub after_promotion: Vec<String>,
     /// Settings of topics that do not come along, a sentence each.
@@ -67,6 +71,15 @@ pub(super) fn invalid(message: impl Into<String>) -> ControllerRefusal {
 }
 
 impl MirrorDriver {
+    /// The number of each source's topics that are not mirrored. Empty unless this broker is the driver.
+    pub fn unmirrored_topics(&self) -> Vec<(String, usize)> {
+        let findings = self.findings.lock();
+        findings
+            .iter()
+            .filter_map(|(id, it)| Some((id.clone(), it.unmirrored.as_ref()?.len())))
+            .collect()
+    }
+
     pub(super) fn note(&self, source: &str, change: impl FnOnce(&mut Findings)) {
         change(self.findings.lock().entry(source.to_owned()).or_default());
     }

@@ -9,7 +9,7 @@ use futures::future::join_all;
 use crate::driver::parts::{MirrorDriver, driver_of};
 use crate::driver::sealing::{Followed, seals};
 use crate::driver::source_view::SourceView;
-use crate::driver::topics::{has_grown, takes_more_topics};
+use crate::driver::topics::{has_grown, takes_more_topics, unmirrored};
 use crate::driver::{differences, left_behind};
 use ottla_controller::await_image;
 use ottla_metadata::{Image, Mirror, SourceConnection};
@@ -20,7 +20,7 @@ use ottla_types::Monotonic;
 /// as it has worked, so that a large source does not keep it busy.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(15));
 /// The time between two looks at the settings of all topics.
-const SETTINGS_INTERVAL: Duration = Duration::from_secs(5);
+pub(super) const SETTINGS_INTERVAL: Duration = Duration::from_secs(5);
 /// The time between two looks at what does not come along.
 const LEFT_BEHIND_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -79,7 +79,7 @@ impl MirrorDriver {
     async fn drive(&self, cluster_id: String, connection: SourceConnection) {
         let view = self.view_of(&connection).await;
         let source = Followed { cluster_id, view, groups: Default::default() };
-        tokio::join!(biased; self.complete_promotions(&source), self.follow(&source), self.take_stock(&source), self.watch_promoted(&source));
+        tokio::join!(biased; self.complete_promotions(&source), self.follow(&source), self.take_stock(&source), self.watch_promoted(&source), self.stand_by(&source));
     }
 
     async fn complete_promotions(&self, source: &Followed) {
@@ -132,6 +132,8 @@ impl MirrorDriver {
     ) -> Result<(), String> {
         let id = &source.cluster_id;
         let listing = view.list(id).await?;
+        let unmirrored = unmirrored(&self.metadata.image(), id, &listing);
+        self.note(id, |findings| findings.unmirrored = Some(unmirrored));
         // A topic that cannot be added is not tried again in every round.
         let has_news =
             look.problems.is_empty() && has_grown(&self.metadata.image(), mirror, &listing);
@@ -188,7 +190,8 @@ impl MirrorDriver {
         loop {
             if let Ok(listing) = view.list(id).await {
                 let config = self.live.current();
-                let left = left_behind::of_cluster(view, &listing, &config).await;
+                let is_standby = self.metadata.image().mirrors.is_standby_of(id);
+                let left = left_behind::of_cluster(view, &listing, &config, is_standby).await;
                 self.note(id, |findings| findings.others_left = left);
             }
             tokio::time::sleep(LEFT_BEHIND_INTERVAL).await;

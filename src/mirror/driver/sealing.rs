@@ -136,6 +136,7 @@ impl MirrorDriver {
             check(&Lacks::of(&topics, &status, Some(&state)))?;
             // Only now: they would wait in vain for what the source has got since the seal.
             copied?;
+            self.follow_access(view, &source.cluster_id).await?;
         }
         let promoted = self.submit(AlterMirrors::Promote { seal: seal.id, ends }, None).await;
         promoted.map_err(|refusal| Obstacle::Passing(refusal.message))

@@ -12,6 +12,7 @@ use ottla_client::groups::listing::AnyGroup;
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::transactions::ListedTransaction;
 use ottla_client::{ClientFailure, Cluster};
+use ottla_metadata::features::MIRROR_VERSION;
 use ottla_metadata::{Image, MirroredTopic, Topic, topic_name};
 use ottla_net::client::ClientError;
 use ottla_protocol::messages::describe_configs::{
@@ -150,6 +151,14 @@ impl SourceView {
         let denied = ErrorCode::TopicAuthorizationFailed.code();
         let hidden = response.topics.iter().find(|it| it.error_code == denied);
         Ok(hidden.and_then(|it| it.name.as_deref()).map(str::to_owned))
+    }
+
+    /// True for an Ottla that knows mirrors. Any other would close the connection at requests of Ottla's own.
+    pub async fn is_ottla(&self) -> Result<bool, String> {
+        // 0.3.0 shows it only by this feature, once it has a mirror.
+        let features = || within("its features", self.cluster.features(None));
+        Ok(within("its APIs", self.cluster.serves_standbys()).await?
+            || features().await?.all.contains_key(MIRROR_VERSION))
     }
 
     /// False if it has no DescribeConfigs.

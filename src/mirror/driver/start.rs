@@ -2,19 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use crate::driver::groups::{is_copied, named_in_full};
+use crate::driver::groups::named_in_full;
 use crate::driver::parts::{DECISION_WAIT, MirrorDriver, invalid};
+use crate::driver::reversal::Reversal;
 use crate::driver::source_view::{Listing, SourceView, within};
 use crate::driver::topics::{Matching, TopicFindings};
 use crate::driver::words::{list, sentence};
 use crate::driver::{left_behind, rights};
-use ottla_controller::machine::{AlterMirrors, ControllerRefusal, NewMirroredTopic};
+use ottla_controller::machine::{AlterMirrors, ControllerRefusal, NewMirroredTopic, StartStandby};
 use ottla_metadata::features::MIRROR_VERSION;
 use ottla_metadata::{Image, Mirror, MirrorPhase, NamePatterns, SourceConnection, topic_name};
 use ottla_net::server::RequestContext;
 use ottla_protocol::Str;
 use ottla_protocol::own::alter_mirrors::{
-    AlterMirrorsRequest, AlterMirrorsResponse, AlteredMirroredTopic,
+    AlterMirrorsRequest, AlterMirrorsResponse, AlteredMirroredTopic, REVERSE, REVERSE_STANDBY,
+    START_STANDBY,
 };
 use ottla_types::TopicName;
 
@@ -47,22 +49,58 @@ impl MirrorDriver {
             return Err(invalid("name the topics to mirror with --topic; '*' stands for all"));
         }
         let mirror = stored.map_or_else(|| given.clone(), |stored| stored.updated_by(&given));
-        let matching = Matching::of(&image, &mirror, &listing);
+        let mut matching = Matching::of(&image, &mirror, &listing);
+        let copies_access = matches!(request.action, START_STANDBY | REVERSE_STANDBY);
+        let reversal = match request.action {
+            REVERSE | REVERSE_STANDBY => Some(
+                Reversal::of(&image, (&source, &listing), &mut matching).await.map_err(invalid)?,
+            ),
+            _ => None,
+        };
         // What matched at an earlier start need not any more.
         let mut added = given.topics.included.clone();
         added.retain(|pattern| stored.is_none_or(|it| !it.topics.included.contains(pattern)));
         let mut survey =
             self.survey((&source, &mirror, &listing), &matching, &added).await.map_err(invalid)?;
-        survey.warnings.extend(groups_after_promotion(&image, &given));
-        let response = response(&mirror.cluster_id, &listing, &matching, &survey);
+        let is_standby = copies_access || image.mirrors.is_standby_of(&mirror.cluster_id);
+        let config = self.live.current();
+        survey
+            .not_taken_along
+            .extend(left_behind::of_cluster(&source, &listing, &config, is_standby).await);
+        if copies_access && !image.mirrors.is_standby_of(&mirror.cluster_id) {
+            survey
+                .warnings
+                .extend(self.check_standby(&source, reversal.is_some()).await.map_err(invalid)?);
+        }
+        survey
+            .warnings
+            .extend(groups_after_promotion(&image, &given).filter(|_| reversal.is_none()));
+        let mut response = response(&mirror.cluster_id, &listing, &matching, &survey);
+        if let Some(reversal) = &reversal {
+            // What cannot be reversed is refused while it is still writable.
+            response.tails = self.tails(&source, reversal, false).await.map_err(invalid)?;
+            if !request.validate_only {
+                self.abort_transactions(reversal).await.map_err(invalid)?;
+            }
+        }
         let (connection, last) =
             (given.connection.clone(), survey.new.last().map(|it| it.name.clone()));
         let validate_only = request.validate_only;
-        self.submit(
-            AlterMirrors::Start { mirror: given, topics: survey.new, validate_only },
-            Some(context),
-        )
-        .await?;
+        let (topics, reversed) = (survey.new, reversal.as_ref().map(Reversal::topics));
+        let change = match copies_access || reversed.is_some() {
+            true => {
+                let reversed = reversed.unwrap_or_default();
+                AlterMirrors::StartStandby(StartStandby {
+                    mirror: given,
+                    topics,
+                    reversed,
+                    copies_access,
+                    validate_only,
+                })
+            }
+            false => AlterMirrors::Start { mirror: given, topics, validate_only },
+        };
+        self.submit(change, Some(context)).await?;
         let is_there = |image: &Image| {
             let stored = image.mirrors.sources.get(&mirror.cluster_id);
             stored.is_some_and(|it| it.connection == connection)
@@ -70,6 +108,11 @@ impl MirrorDriver {
         };
         if !validate_only {
             self.link.await_image(DECISION_WAIT, is_there).await;
+        }
+        if let Some(reversal) = reversal.filter(|_| !validate_only) {
+            // A producer may have begun another just before.
+            self.abort_transactions(&reversal).await.map_err(invalid)?;
+            response.tails = self.tails(&source, &reversal, true).await.map_err(invalid)?;
         }
         Ok(response)
     }
@@ -115,8 +158,6 @@ impl MirrorDriver {
         }
         survey.warnings.extend(fewer_replicas(listing, &matching.new, self.factor_of(mirror)));
         survey.not_taken_along = findings.left.sentences();
-        let config = self.live.current();
-        survey.not_taken_along.extend(left_behind::of_cluster(source, listing, &config).await);
         Ok(survey)
     }
 }
@@ -243,8 +284,11 @@ async fn survey_groups(
         return Ok(None);
     }
     let listed = source.groups().await?;
-    survey.groups =
-        listed.iter().filter(|it| is_copied(mirror, it)).map(|it| it.group_id.clone()).collect();
+    survey.groups = listed
+        .iter()
+        .filter(|it| mirror.groups.matches(&it.group_id))
+        .map(|it| it.group_id.clone())
+        .collect();
     if listed.is_empty() {
         let hint = "the source lists no groups. If it has some, its user lacks DESCRIBE on them: Kafka then lists \
                     none, and reports no error";
@@ -260,10 +304,12 @@ async fn survey_groups(
         named_in_full(mirror).into_iter().filter(|id| listed.iter().all(|it| it.group_id != **id)),
         "; their offsets are copied if it has any",
     ));
-    if survey.groups.is_empty() {
+    let mut committing = survey.groups.clone();
+    listed.iter().filter(|it| it.is_share()).for_each(|it| _ = committing.remove(&it.group_id));
+    if committing.is_empty() {
         return Ok(None);
     }
-    rights::on_groups(source, &survey.groups).await
+    rights::on_groups(source, &committing).await
 }
 
 /// Warns if `given` adds groups after a promotion. The metadata does not say whether that was forced.

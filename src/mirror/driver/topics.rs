@@ -226,3 +226,13 @@ pub(super) fn has_grown(image: &Image, mirror: &Mirror, listing: &Listing) -> bo
         });
     has_more_partitions || !Matching::of(image, mirror, listing).new.is_empty()
 }
+
+/// The source's topics of which this cluster has no copy, whatever the patterns say.
+pub(super) fn unmirrored(image: &Image, source: &str, listing: &Listing) -> Vec<TopicName> {
+    let is_here = |name: &TopicName| {
+        let mirrored = image.topic(name).and_then(|it| image.mirrors.topics.get(&it.id));
+        mirrored
+            .is_some_and(|it| it.source_cluster_id == source && listing.original_of(it).is_some())
+    };
+    listing.topics.keys().filter(|it| !listing.is_internal(it) && !is_here(it)).cloned().collect()
+}

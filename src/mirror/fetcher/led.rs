@@ -24,6 +24,8 @@ const MEND: &str = "copy out the records that you need, also from the topic's .d
                     then delete the topic here to mirror it anew, or run \
                     'ottla mirror promote --now --topic NAME', after which retention applies";
 
+const FINISH_REVERSAL: &str = "run 'ottla mirror reverse' again, which saves and truncates the records that only this cluster has";
+
 /// The parts of the node that all partitions use.
 pub struct Surroundings {
     pub clock: Arc<dyn Clock>,
@@ -40,6 +42,7 @@ pub struct LedPartition {
     pub topic: Arc<MirroredTopic>,
     pub progress: Mutex<Progress>,
     pub around: Arc<Surroundings>,
+    advice: &'static str,
 }
 
 impl LedPartition {
@@ -48,9 +51,14 @@ impl LedPartition {
         partition: Arc<Partition>,
         leader_epoch: LeaderEpoch,
         topic: Arc<MirroredTopic>,
+        is_reversed: bool,
         around: Arc<Surroundings>,
     ) -> LedPartition {
+        let advice = if is_reversed { FINISH_REVERSAL } else { MEND };
         let progress = match topic.diverged.contains(&partition.topic_partition().partition) {
+            true if is_reversed => {
+                Progress::diverged_earlier(format!("its topic is reversed; {advice}"))
+            }
             true => {
                 let reason = format!(
                     "an earlier leader has found that the source has lost records that are here, as \
@@ -64,7 +72,14 @@ impl LedPartition {
             }
             false => Progress::default(),
         };
-        LedPartition { partition, leader_epoch, topic, progress: Mutex::new(progress), around }
+        LedPartition {
+            partition,
+            leader_epoch,
+            topic,
+            progress: Mutex::new(progress),
+            around,
+            advice,
+        }
     }
 
     fn now(&self) -> Monotonic {
@@ -74,7 +89,8 @@ impl LedPartition {
     /// Halts the partition, and says so once.
     pub fn halt(&self, progress: &mut Progress, kind: Halt, reason: &str) {
         let reason = match kind {
-            Halt::Diverged | Halt::DivergedEarlier | Halt::MadeAgain => format!("{reason}; {MEND}"),
+            Halt::Diverged | Halt::DivergedEarlier => format!("{reason}; {}", self.advice),
+            Halt::MadeAgain => format!("{reason}; {MEND}"),
             Halt::Unfit => reason.to_owned(),
         };
         if progress.halt(self.now(), kind, &reason) {

@@ -236,7 +236,8 @@ impl MirrorFetcher {
             Arc::ptr_eq(&it.led.partition, &partition) && it.led.leader_epoch == leader_epoch
         }) else {
             let (topic, around) = (Arc::clone(topic), Arc::clone(&self.around));
-            let led = LedPartition::new(partition, leader_epoch, topic, around);
+            let is_reversed = self.replicas.image().mirrors.is_reversing(partition.topic_id());
+            let led = LedPartition::new(partition, leader_epoch, topic, is_reversed, around);
             return Some(Entry { led: Arc::new(led), is_sealing });
         };
         if before.is_sealing && !is_sealing {

@@ -171,7 +171,7 @@ mod tests {
             (30, 2, 3, 25, 3),
         ] {
             let (group, partition) = (Arc::from("g"), TopicPartition::new("t", 0));
-            let sleepers = SleeperSummary { sleeping: 50, due, lost: 70 };
+            let sleepers = SleeperSummary { sleeping: 50, due, lost: 70, ..Default::default() };
             let progress =
                 ShareProgress { group, partition, start_offset: Offset(start), complete, sleepers };
             assert_eq!(progress.lag(Offset(end)), expected, "{start}, {complete}, {end}");

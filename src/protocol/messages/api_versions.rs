@@ -38,6 +38,8 @@ message! {
         /// Ottla's own: the age of what the broker knows of the cluster, if it has heard no active
         /// controller for longer than a session.
         metadata_age_ms: i64 [3.., tag 10_000; ignorable] = -1;
+        /// Ottla's own, and only for Ottla's client: true since a standby can ask for the users.
+        serves_standbys: bool [3.., tag 10_001; ignorable];
     }
 
     /// One API and its versions.

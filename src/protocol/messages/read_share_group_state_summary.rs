@@ -54,5 +54,7 @@ message! {
         lost_sleepers: i64 [0.., tag 10_001];
         /// Ottla's own: the unfinished records outside the window that wait for no time.
         due_sleepers: i64 [0.., tag 10_002];
+        /// Ottla's own: no unfinished record outside the window has a lower offset.
+        lowest_sleeper_offset: i64 [0.., tag 10_003];
     }
 }

@@ -2,6 +2,7 @@
 //! takes the request, looks at the source, and asks the controller.
 
 use bytes::Bytes;
+use uuid::Uuid;
 
 use crate::ApiKey;
 use crate::codec::Str;
@@ -15,11 +16,21 @@ pub const PROMOTE: i8 = 1;
 pub const STOP: i8 = 2;
 /// Changes nothing, and tells which topics and partitions only the sources have. 0.3.0 refuses it.
 pub const COMPARE: i8 = 3;
+/// As [`START`], and the ACLs, quotas and users follow the source. 0.3.0 refuses this and the next ones.
+pub const START_STANDBY: i8 = 4;
+/// As [`START`], and the topics that the source has promoted become read-only here. Tells where they part from it.
+pub const REVERSE: i8 = 5;
+/// Both of these.
+pub const REVERSE_STANDBY: i8 = 6;
+/// Drops the records of reversed partitions that only this cluster has.
+pub const TRUNCATE: i8 = 7;
+/// Changes nothing, and tells this cluster's users to its standby.
+pub const USERS: i8 = 8;
 
 message! {
     /// Asks for a change.
     pub request AlterMirrorsRequest: ApiKey::AlterMirrors, (0..=0, flexible 0) => AlterMirrorsResponse {
-        /// [`START`], [`PROMOTE`], [`STOP`] or [`COMPARE`].
+        /// [`START`], or another of those constants.
         action: i8 [0..];
         /// True to change nothing.
         validate_only: bool [0..];
@@ -39,6 +50,29 @@ message! {
         replication_factor: i16 [0..] = -1;
         /// To promote without waiting for what is missing.
         is_forced: bool [0..];
+        /// To truncate: those that a reversal has told, once their records are saved.
+        tails: Vec<DivergentTail> [0.., tag 0];
+    }
+
+    /// The end of a reversed partition, which its source does not have.
+    pub struct DivergentTail {
+        topic: Str [0..];
+        topic_id: Uuid [0..];
+        partition: i32 [0..];
+        leader_epoch: i32 [0..];
+        /// The two logs are the same below this offset.
+        common_offset: i64 [0..];
+        /// The first offset to save. It is lower if the source has deleted the records that would show the common one.
+        start_offset: i64 [0..];
+        end_offset: i64 [0..];
+        /// The transactions that are open at the common offset, and that the source has aborted.
+        aborted: Vec<AbortedAtSource> [0..];
+    }
+
+    /// A transaction that may be committed here.
+    pub struct AbortedAtSource {
+        producer_id: i64 [0..];
+        first_offset: i64 [0..];
     }
 
     /// A setting, or a file.
@@ -67,6 +101,10 @@ message! {
         /// What a promotion waits for; if it is forced, what it leaves behind or aborts. After a comparison:
         /// the differences.
         missing: Vec<MissingForPromotion> [0..];
+        /// After a reversal: the partitions that wait for their truncation.
+        tails: Vec<DivergentTail> [0.., tag 0];
+        /// The users' credentials for SCRAM, as metadata records, by the users' names.
+        users: Vec<MirrorEntry> [0.., tag 1];
     }
 
     /// A topic that a change is about.

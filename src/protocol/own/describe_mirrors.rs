@@ -1,6 +1,8 @@
 //! DescribeMirrors (key 10006), version 0: the mirrors as one broker sees them. Each broker knows only
 //! the partitions that it leads, and only the driver knows the groups.
 
+use uuid::Uuid;
+
 use crate::ApiKey;
 use crate::codec::Str;
 use crate::message;
@@ -69,6 +71,8 @@ message! {
         partition_count: i32 [0..];
         /// The partitions that the broker leads.
         partitions: Vec<DescribedMirroredPartition> [0..];
+        /// Zero if the source does not tell, or the broker runs 0.3.0.
+        source_topic_id: Uuid [0.., tag 0];
     }
 
     /// A partition on its leader. -1 stands for what is not known.

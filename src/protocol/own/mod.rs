@@ -14,6 +14,7 @@
 //! - [`acknowledge_receipts`]: acknowledges leased records, without a share session
 //! - [`remote_log_metadata`]: a leader reads and changes the list of its partition's objects
 //! - [`describe_remote_logs`]: what of a log lies in remote storage; [`verify_remote_log`]: checks one object there
+//! - [`restore_cluster`]: an empty cluster takes what a lost one has left there
 //! - [`confirm_leadership`]: a broker asks another which partitions it still leads
 //! - [`append_audit_events`]: a node hands its audit events to the leader of their topic
 //! - [`fingerprint`]: no API, but a field that followers add to Fetch; [`removed_tombstones`]: one in its response;
@@ -36,6 +37,7 @@ pub mod fingerprint;
 pub mod offset_lookups;
 pub mod remote_log_metadata;
 pub mod removed_tombstones;
+pub mod restore_cluster;
 pub mod search_records;
 pub mod verify_logs;
 pub mod verify_mirror;

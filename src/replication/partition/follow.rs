@@ -362,7 +362,9 @@ impl Partition {
         let high_watermark = self.log().high_watermark();
         let is_doubtful = self.is_doubtful.load(Ordering::Relaxed)
             || self.with_follower(|state, _| state.is_forked) == Some(true);
-        if is_doubtful && offset < self.log().log_end_offset() {
+        if self.is_saved_from(offset) {
+            ottla_types::reached!("replication: a follower truncates what a reversal has saved");
+        } else if is_doubtful && offset < self.log().log_end_offset() {
             self.log().set_aside_from(offset).await?;
             tracing::warn!(
                 partition = %self.topic_partition,

@@ -10,7 +10,7 @@ use crate::waiters::Interest;
 use ottla_log::{
     AppendError, Log, MirrorAppendError, Mirrored, SourceRecords, TruncateError, UnfitBatch,
 };
-use ottla_metadata::{MirrorPhase, Mirrors};
+use ottla_metadata::{MirrorPhase, Mirrors, Truncation};
 use ottla_meters::Flow;
 use ottla_types::{ErrorCode, LeaderEpoch, Offset, ProducerId};
 
@@ -148,8 +148,38 @@ impl Partition {
         {
             return self.fail(&error.to_string());
         }
-        self.role.write().phase = phase;
+        let truncations = mirrors.truncations(self.topic_id);
+        let truncation =
+            truncations.and_then(|it| it.get(&self.topic_partition.partition)).copied();
+        {
+            let mut standing = self.role.write();
+            (standing.phase, standing.truncation) = (phase, truncation);
+        }
         self.waiters.wake_all();
+    }
+
+    /// The truncation of a reversed partition that this log has yet to make (rule `reversal`).
+    fn due_truncation(&self) -> Option<Truncation> {
+        let (truncation, log) = (self.role.read().truncation?, self.log());
+        let is_due = log.latest_epoch() <= Some(truncation.leader_epoch);
+        (is_due && log.log_end_offset() > truncation.offset).then_some(truncation)
+    }
+
+    /// True if the log's records from `offset` on are given up by a reversal, and the operator has a copy.
+    pub(super) fn is_saved_from(&self, offset: Offset) -> bool {
+        let end = self.log().log_end_offset();
+        self.due_truncation().is_some_and(|it| it.offset <= offset && end <= it.saved_end)
+    }
+
+    /// Drops what a reversal has given up, before this replica leads. Followers then truncate as after any election.
+    pub(super) async fn truncate_reversed(&self) -> Result<(), TruncateError> {
+        let Some(truncation) = self.due_truncation() else { return Ok(()) };
+        let log = self.log();
+        let offset = truncation.offset.max(log.log_start_offset());
+        if !self.is_saved_from(offset) {
+            log.set_aside_from(offset).await?;
+        }
+        log.truncate_to(offset).await
     }
 
     /// The offsets from which the mirror goes on.

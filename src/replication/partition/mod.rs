@@ -6,6 +6,7 @@
 //! - `compare`: finds out if a fetcher's log has diverged
 //! - `follow`: appends as follower; `without_room`: keeps up with the high watermark while the disk is full
 //! - `mirror`: appends another cluster's records as leader, and seals them
+//! - `restored`: begins behind the objects of a lost cluster
 //! - `forget`: deletes the oldest records
 //! - `remote`: waits for records in remote storage, and keeps the log's offsets in step with it
 //! - `leadership`: one leader epoch of this node, as a coordinator sees it
@@ -29,6 +30,7 @@ mod produce;
 mod read;
 mod records;
 mod remote;
+mod restored;
 mod role_lock;
 mod roles;
 mod switch;
@@ -122,6 +124,8 @@ struct Standing {
     leader: Option<NodeId>,
     role: Role,
     phase: Phase,
+    /// The records that the replica gives up, since its topic was reversed.
+    truncation: Option<ottla_metadata::Truncation>,
 }
 
 /// Who may write to the partition. It follows [`ottla_metadata::MirrorPhase`].
@@ -213,6 +217,7 @@ impl Partition {
                 leader: None,
                 role: Role::Waiting,
                 phase: Phase::Writable,
+                truncation: None,
             }),
             changing: tokio::sync::Mutex::new(()),
             waiters: Waiters::default(),

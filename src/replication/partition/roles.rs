@@ -49,6 +49,9 @@ impl Partition {
         let in_isr = registration.assignment.isr.contains(&self.node.node);
         self.in_isr.store(in_isr, Ordering::Release);
         if leads && self.prepare_to_lead(&registration) {
+            if let Err(error) = self.truncate_reversed().await {
+                return self.fail(&format!("the reversed log cannot be truncated: {error}"));
+            }
             match self.log().assign_epoch(registration.assignment.leader_epoch).await {
                 Ok(()) => self.lead(&registration),
                 Err(error) => {

@@ -251,7 +251,7 @@ impl<'a> Restorer<'a> {
             bucket: self.bucket,
             offload: self.offload,
             partition,
-            log,
+            log: Some(log),
             is_same_log,
         };
         match reader.read(sources).await {

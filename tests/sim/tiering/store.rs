@@ -91,6 +91,11 @@ fn is_marker(key: &str) -> bool {
     key.split('/').nth(1) == Some(Bucket::OWNERS)
 }
 
+/// True for a manifest, which stays while topics are tiered.
+fn is_manifest(key: &str) -> bool {
+    key.split('/').nth(1) == Some("manifests")
+}
+
 impl Store {
     /// Makes an empty store, and gives it to the machines.
     pub fn new(machines: &[Arc<Machine>], around: &Surroundings) -> Store {
@@ -171,6 +176,7 @@ impl Store {
     /// True for an object of the cluster's segments.
     fn is_own(&self, key: &str) -> bool {
         !is_marker(key)
+            && !is_manifest(key)
             && parse(key).is_none_or(|key| !self.shared.foreign.lock().contains(&key.id))
     }
 
@@ -229,7 +235,7 @@ impl Store {
         std::mem::take(&mut self.shared.requests.lock())
     }
 
-    /// Returns the objects by their keys below the cluster's folder, without the markers and foreign ones.
+    /// Returns the objects by their keys below the cluster's folder, without markers, manifests and foreign ones.
     pub fn objects(&self) -> BTreeMap<String, Bytes> {
         let below = |key: String| parse(&key).map_or(key, |key| key.to_string());
         let objects = self.shared.memory.objects().into_iter().filter(|(key, _)| self.is_own(key));

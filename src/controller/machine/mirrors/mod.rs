@@ -4,21 +4,23 @@
 //!
 //! - `sources`: mirrors are started and stopped
 //! - `topics`: mirrored topics are created, and follow their source
+//! - `standby`: access follows the source, and topics are reversed
 //! - `halts`: their leaders report a divergence
 //! - `promotion`: they are sealed, and then promoted or resumed
 
 mod halts;
 mod promotion;
 mod sources;
+mod standby;
 mod topics;
 
-use crate::machine::{AlterMirrors, Decision, Reply, Situation};
+use crate::machine::{AlterMirrors, Decision, Situation};
 
 pub(super) fn alter(situation: &Situation<'_>, change: AlterMirrors) -> Decision {
     let image = situation.image;
     let groups = match change {
         AlterMirrors::Start { mirror, topics, validate_only } => {
-            let groups = sources::start(situation, mirror, &topics);
+            let groups = sources::start(situation, mirror, &topics, &[]);
             if validate_only { groups.map(|_| Vec::new()) } else { groups }
         }
         AlterMirrors::AddTopics { source_cluster_id, topics } => {
@@ -32,11 +34,11 @@ pub(super) fn alter(situation: &Situation<'_>, change: AlterMirrors) -> Decision
         AlterMirrors::Promote { seal, ends } => promotion::promote(image, seal, &ends),
         AlterMirrors::Stop { source_cluster_id } => sources::stop(image, source_cluster_id),
         AlterMirrors::ReportDivergence { reports } => halts::report(situation, &reports),
+        AlterMirrors::StartStandby(start) => standby::start(situation, start),
+        AlterMirrors::FollowAccess { source_cluster_id, records } => {
+            standby::follow_access(image, &source_cluster_id, records)
+        }
+        AlterMirrors::Truncate { partitions } => standby::truncate(image, &partitions),
     };
-    let (mut groups, reply) = match groups {
-        Ok(groups) => (groups, Reply::Done),
-        Err(refusal) => (Vec::new(), Reply::Refused(refusal)),
-    };
-    groups.retain(|group| !group.is_empty());
-    Decision { groups, notes: Vec::new(), reply }
+    Decision::of(groups)
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::machine::decision::Groups;
 use crate::machine::features::lacking_node;
-use crate::machine::mirror_command::NewMirroredTopic;
+use crate::machine::mirror_command::{NewMirroredTopic, ReversedTopic};
 use crate::machine::mirrors::topics;
 use crate::machine::{ControllerRefusal, Situation};
 use ottla_metadata::features::{METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED, level_name};
@@ -23,13 +23,14 @@ pub(super) fn start(
     situation: &Situation<'_>,
     requested: Mirror,
     topics: &[NewMirroredTopic],
+    reversed: &[ReversedTopic],
 ) -> Result<Groups, ControllerRefusal> {
     let image = situation.image;
     let feature = feature(situation)?;
     check(image, &requested)?;
     let known = image.mirrors.sources.get(&requested.cluster_id);
     let mirror = Arc::new(match known {
-        Some(known) => updated(image, known, &requested),
+        Some(known) => updated(image, known, &requested, reversed),
         None => requested,
     });
     let record = MetadataRecord::Mirror(MirrorRecord::Source(Arc::clone(&mirror)));
@@ -126,13 +127,20 @@ fn check(image: &Image, mirror: &Mirror) -> Result<(), ControllerRefusal> {
 }
 
 /// A promoted topic stays excluded although the same command names it again.
-fn updated(image: &Image, known: &Mirror, requested: &Mirror) -> Mirror {
+fn updated(
+    image: &Image,
+    known: &Mirror,
+    requested: &Mirror,
+    reversed: &[ReversedTopic],
+) -> Mirror {
     let mut mirror = known.updated_by(requested);
     let promoted = image.mirrors.topics_of(&known.cluster_id).filter(|(_, it)| !it.is_read_only());
+    let reversed = BTreeSet::from_iter(reversed.iter().map(|it| it.topic_id));
+    let promoted = promoted.filter(|(id, _)| !reversed.contains(id));
     mirror.topics.excluded.extend(promoted.map(|(_, topic)| topic.source_topic.to_string()));
     mirror
 }
 
-fn invalid(message: String) -> ControllerRefusal {
+pub(super) fn invalid(message: String) -> ControllerRefusal {
     ControllerRefusal::new(ErrorCode::InvalidRequest, message)
 }

@@ -8,8 +8,8 @@ use crate::machine::decision::Groups;
 use crate::machine::mirror_command::{FollowedTopic, NewMirroredTopic};
 use crate::machine::topics::{Grower, grow};
 use crate::machine::{
-    AlterConfigs, ConfigChange, ConfigOperation, ControllerRefusal, Decision, NewPartitions,
-    NewTopic, Reply, Situation, alter_configs,
+    AlterConfigs, ConfigChange, ConfigOperation, ControllerRefusal, NewPartitions, NewTopic,
+    Situation, alter_configs,
 };
 use ottla_metadata::{
     ConfigResource, Image, MetadataRecord, Mirror, MirrorPhase, MirrorRecord, topic_name,
@@ -42,7 +42,7 @@ pub(super) fn create(
         configs: topic.configs.iter().map(|(key, it)| (key.clone(), Some(it.clone()))).collect(),
     });
     // They go on with older topics, whose dead letters stay valid.
-    let created = whole(create_topics::create(situation, wanted.collect(), false, None))?;
+    let created = create_topics::create(situation, wanted.collect(), false, None).whole(about)?;
     let by_name: BTreeMap<&TopicName, &NewMirroredTopic> =
         new.into_iter().map(|topic| (&topic.name, topic)).collect();
     Ok(created.into_iter().flat_map(|group| marked(group, mirror, &by_name)).collect())
@@ -163,27 +163,9 @@ pub(super) fn follow(
     }
     check_total(added)?;
     let request = AlterConfigs { resources, validate_only: false };
-    let mut groups = whole(alter_configs::alter(situation, request))?;
-    groups.extend(whole(grow(situation, grown, Grower::Mirror, false))?);
+    let mut groups = alter_configs::alter(situation, request).whole(about)?;
+    groups.extend(grow(situation, grown, Grower::Mirror, false).whole(about)?);
     Ok(groups)
-}
-
-/// Returns the records of a decision about several topics, or the first refusal in it.
-fn whole(decision: Decision) -> Result<Groups, ControllerRefusal> {
-    let refusal = match decision.reply {
-        Reply::Refused(refusal) => Some(refusal),
-        Reply::CreatedTopics(all) => {
-            all.into_iter().find_map(|it| Some(about(&it.name, it.result.err()?)))
-        }
-        Reply::CreatedPartitions(all) => {
-            all.into_iter().find_map(|it| Some(about(&it.topic, it.result.err()?)))
-        }
-        Reply::AlteredConfigs(all) => {
-            all.into_iter().find_map(|it| Some(about(&it.resource.name(), it.result.err()?)))
-        }
-        _ => None,
-    };
-    refusal.map_or(Ok(decision.groups), Err)
 }
 
 fn about(topic: &str, refusal: ControllerRefusal) -> ControllerRefusal {

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::*;
+use ottla_metadata::Truncation;
 use ottla_metadata::features::{METADATA_VERSION, MIRROR_VERSION, of_kafka, supported};
 use ottla_metadata::timeline::MIRROR_NOTICE;
 use ottla_metadata::{Mirror, MirrorPhase, NamePatterns, SourceConnection, broker_delta};
-use ottla_types::LeaderEpoch;
+use ottla_types::{LeaderEpoch, TopicIdPartition};
 
 const SOURCE: &str = "old";
 
@@ -539,4 +540,36 @@ fn timeline_tells_a_whole_move() {
         "mirror: stopped, nothing is copied from cluster old any more",
     ];
     assert_eq!(events.map(ToString::to_string).collect::<Vec<_>>(), expected);
+}
+
+#[test]
+fn rule_reversal_truncates_only_what_was_saved_from_the_present_leader() {
+    let mut world = World::mirroring();
+    world.promote(&["a", "b"], true);
+    let (topic_id, partition) = (world.id("a"), PartitionId(0));
+    let epoch = |world: &World| world.image.topic("a").unwrap().partitions[&partition].leader_epoch;
+    let truncate = |leader_epoch| {
+        let truncation = Truncation { offset: Offset(4), saved_end: Offset(9), leader_epoch };
+        let id = TopicIdPartition { topic_id, partition };
+        AlterMirrors::Truncate { partitions: vec![(id, truncation)] }
+    };
+    let writable = epoch(&world);
+    world.refuses(truncate(writable), ErrorCode::InvalidRequest, "is not being reversed");
+
+    world.accepts(AlterMirrors::StartStandby(crate::machine::StartStandby {
+        mirror: mirror("new", &["a"]),
+        topics: Vec::new(),
+        reversed: vec![crate::machine::ReversedTopic { topic_id, source_topic_id: None }],
+        copies_access: false,
+        validate_only: false,
+    }));
+    let halted = epoch(&world);
+    assert!(world.image.mirrors.is_reversing(topic_id) && halted > writable);
+    world.ignores(truncate(writable));
+
+    world.accepts(truncate(halted));
+    assert_eq!(world.image.mirrors.truncations(topic_id).unwrap()[&partition].offset, Offset(4));
+    assert_eq!(world.image.mirrors.topics[&topic_id].diverged, [PartitionId(1)].into());
+    assert!(epoch(&world) > halted);
+    world.ignores(truncate(halted));
 }

@@ -63,7 +63,10 @@ pub(super) fn is_news(
         };
     };
     let is_unused = |copied_in| value.mirror_generation < 0 || value.mirror_generation == copied_in;
-    if !stored.mirror_generation().is_some_and(is_unused) {
+    // What groups did here before a reversal is older than what they did at the source.
+    if !stored.mirror_generation().is_some_and(is_unused)
+        && !draft.image().mirrors.is_reversing(topic_id)
+    {
         return Err(ErrorCode::NonEmptyGroup);
     }
     let version = Committed::mirror_version_of(value);

@@ -223,7 +223,10 @@ fn group_that_has_lost_its_records_keeps_the_progress_of_its_state() {
     for found in [
         ShareStateSummary { state_epoch: StateEpoch(9), ..plain },
         ShareStateSummary { delivery_complete_count: Some(1), ..plain },
-        ShareStateSummary { sleepers: SleeperSummary { sleeping: 1, due: 0, lost: 0 }, ..plain },
+        ShareStateSummary {
+            sleepers: SleeperSummary { sleeping: 1, ..Default::default() },
+            ..plain
+        },
     ] {
         assert_eq!(job.initialization(None, &found), Initialization::Keep, "{found:?}");
     }

@@ -1,0 +1,277 @@
+//! A standby's ACLs, quotas, users and settings of groups are the source's, until the first promotion. What the source
+//! lacks is removed here: an ACL that was revoked there must not be in force after a failover.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::driver::parts::{MirrorDriver, invalid};
+use crate::driver::rounds::SETTINGS_INTERVAL;
+use crate::driver::sealing::Followed;
+use crate::driver::source_view::{SourceView, within};
+use crate::driver::words::sentence;
+use ottla_client::ClientFailure;
+use ottla_client::configs::{ConfigSource, Resource, ResourceType};
+use ottla_config::BrokerConfig;
+use ottla_config::security::principal_of;
+use ottla_controller::machine::{AlterMirrors, ControllerRefusal};
+use ottla_metadata::{Access, AccessRecord, ConfigResource, Limit, MetadataRecord};
+use ottla_net::client::ClientError;
+use ottla_protocol::own::alter_mirrors::{AlterMirrorsResponse, MirrorEntry};
+use ottla_security::acl::{AclFilter, Permission};
+use ottla_security::quota::Quantity;
+use ottla_types::ErrorCode;
+
+/// The most changes in one command.
+const CHANGES_AT_ONCE: usize = 5_000;
+/// Kafka's DYNAMIC_GROUP_CONFIG.
+const OF_GROUP: ConfigSource = ConfigSource(8);
+
+impl MirrorDriver {
+    /// Follows the source's access, for as long as this cluster is its standby.
+    pub(super) async fn stand_by(&self, source: &Followed) {
+        let (Ok(view), id) = (&source.view, &source.cluster_id) else { return };
+        loop {
+            let problem = self.follow_access(view, id).await.err();
+            let problem = problem.map(|it| {
+                format!("ACLs, quotas, users or settings of groups are not copied: {it}")
+            });
+            self.note(id, |findings| {
+                if let Some(problem) =
+                    problem.as_ref().filter(|_| problem != findings.standby_problem)
+                {
+                    tracing::warn!(source = id, "{problem}");
+                }
+                findings.standby_problem = problem;
+            });
+            let is_standby = |image: &ottla_metadata::Image| image.mirrors.is_standby_of(id);
+            match is_standby(&self.metadata.image()) {
+                true => tokio::time::sleep(SETTINGS_INTERVAL).await,
+                false => _ = self.link.await_image(SETTINGS_INTERVAL, is_standby).await,
+            }
+        }
+    }
+
+    /// Makes one round, if this cluster is the source's standby.
+    pub(super) async fn follow_access(&self, source: &SourceView, id: &str) -> Result<(), String> {
+        if !self.metadata.image().mirrors.is_standby_of(id) {
+            return Ok(());
+        }
+        let mut wanted = self.rules_of(source).await?;
+        // A revoked ACL does not wait for the users.
+        let users = self.take_users(source, &mut wanted).await;
+        // Another cluster may have come to have the source's address.
+        source.list(id).await?;
+        for some in changes(&self.metadata.image().access, &wanted).chunks(CHANGES_AT_ONCE) {
+            let change = AlterMirrors::FollowAccess {
+                source_cluster_id: id.to_owned(),
+                records: some.to_vec(),
+            };
+            self.submit(change, None).await.map_err(|it| it.message)?;
+        }
+        users.and(self.follow_group_settings(source, id).await)
+    }
+
+    /// Fails unless this cluster can become the source's standby. A reversal removes what only this cluster has, and
+    /// returns a sentence about that: the source has been in charge since.
+    pub(super) async fn check_standby(
+        &self,
+        source: &SourceView,
+        is_reversal: bool,
+    ) -> Result<Option<String>, String> {
+        let mut wanted = self.rules_of(source).await?;
+        self.take_users(source, &mut wanted).await?;
+        let image = self.metadata.image();
+        if let Some(broker) = image.broker_without_authorizer().filter(|_| !wanted.acls.is_empty())
+        {
+            return Err(format!(
+                "the source has ACLs, and broker {broker} here would not enforce them: set authorizer.class.name"
+            ));
+        }
+        let removed =
+            changes(&image.access, &wanted).into_iter().filter_map(|record| match record {
+                AccessRecord::Acl { acl, is_there: false } => Some(format!("the ACL {acl}")),
+                AccessRecord::Scram { user, credential: None, .. } => {
+                    Some(format!("the user {user}"))
+                }
+                AccessRecord::Quota { entity, quantity, limit: None } => {
+                    let parts = entity
+                        .parts()
+                        .map(|(kind, it)| format!("{kind} {}", it.name().unwrap_or("<default>")));
+                    Some(format!("{} of {}", quantity.name(), Vec::from_iter(parts).join(" and ")))
+                }
+                _ => None,
+            });
+        match is_reversal {
+            true => Ok(sentence(
+                "the source no longer has these, so they are removed here",
+                removed,
+                "",
+            )),
+            false => {
+                let advice = "; remove them here, or add them there. Only super users may differ";
+                sentence("a standby has what its source has, and that lacks these", removed, advice)
+                    .map_or(Ok(None), Err)
+            }
+        }
+    }
+
+    /// This cluster's access, with the source's ACLs and quotas.
+    async fn rules_of(&self, source: &SourceView) -> Result<Access, String> {
+        let (cluster, mut wanted) = (&source.cluster, Access::clone(&self.metadata.image().access));
+        let acls = async {
+            match cluster.describe_acls(&AclFilter::default()).await {
+                Err(failure) if failure.code() == Some(ErrorCode::SecurityDisabled) => Ok(None),
+                acls => acls.map(Some),
+            }
+        };
+        // A source without an authorizer says nothing about who may do what here.
+        if let Some(acls) = within("its ACLs", acls).await? {
+            wanted.acls = acls.into_iter().collect();
+        }
+        wanted.quotas.clear();
+        for (entity, quotas) in within("its quotas", cluster.describe_quotas(&[], false)).await? {
+            for (name, limit) in quotas {
+                let quantity =
+                    Quantity::for_entity(&name, &entity).ok().filter(|it| it.check(limit).is_ok());
+                wanted.quotas.extend(quantity.map(|it| ((entity.clone(), it), Limit(limit))));
+            }
+        }
+        Ok(wanted)
+    }
+
+    /// Gives `wanted` the users of another Ottla. Kafka tells no credentials. Super users stay each cluster's own: the
+    /// brokers log in as such.
+    async fn take_users(&self, source: &SourceView, wanted: &mut Access) -> Result<(), String> {
+        if !source.is_ottla().await? {
+            return Ok(());
+        }
+        let listed = within("its users", source.cluster.describe_passwords(None)).await?;
+        let reported = match listed.is_empty() {
+            true => Vec::new(),
+            false => within("its users' credentials", source.cluster.users_for_standby()).await?,
+        };
+        let (config, mut theirs) = (self.live.current(), BTreeMap::new());
+        for MirrorEntry { value, .. } in reported {
+            match MetadataRecord::decode(value).map_err(|it| it.to_string())? {
+                MetadataRecord::Access(AccessRecord::Scram {
+                    user,
+                    mechanism,
+                    credential: Some(it),
+                }) => {
+                    theirs.insert((user, mechanism), it);
+                }
+                _ => return Err("the source tells something else than its users".to_owned()),
+            }
+        }
+        let reported = BTreeSet::from_iter(theirs.keys().map(|(user, _)| user.clone()));
+        let stays = |user: &String| {
+            is_own(&config, user) || (listed.contains_key(user) && !reported.contains(user))
+        };
+        let kept = wanted.credentials.clone().into_iter().filter(|((user, _), _)| stays(user));
+        wanted.credentials =
+            kept.chain(theirs.into_iter().filter(|((user, _), _)| !stays(user))).collect();
+        Ok(())
+    }
+
+    /// Tells this cluster's users to its standby.
+    ///
+    /// # Errors
+    /// Without an authorizer everybody could ask.
+    pub fn users(&self) -> Result<AlterMirrorsResponse, ControllerRefusal> {
+        let (config, image) = (self.live.current(), self.metadata.image());
+        if config.security.access.is_none() {
+            return Err(invalid(
+                "only a cluster with an authorizer gives them out: set authorizer.class.name there",
+            ));
+        }
+        let mut users = Vec::new();
+        for ((user, mechanism), credential) in
+            image.access.credentials.iter().filter(|((it, _), _)| !is_own(&config, it))
+        {
+            let record = AccessRecord::Scram {
+                user: user.clone(),
+                mechanism: *mechanism,
+                credential: Some(credential.clone()),
+            };
+            let value =
+                MetadataRecord::Access(record).encode().map_err(|it| invalid(it.to_string()))?;
+            users.push(MirrorEntry { name: user.into(), value });
+        }
+        Ok(AlterMirrorsResponse { users, ..Default::default() })
+    }
+
+    /// They say how a queue orders, delays and gives up its records.
+    async fn follow_group_settings(&self, source: &SourceView, id: &str) -> Result<(), String> {
+        let listing = async {
+            match source.cluster.list_config_resources(ResourceType::Group).await {
+                // Before Kafka 4.1.
+                Err(ClientFailure::Connection(ClientError::UnsupportedVersion { .. })) => Ok(None),
+                names => names.map(Some),
+            }
+        };
+        let Some(names) = within("the groups with settings", listing).await? else { return Ok(()) };
+        let (own, image) = (self.own_cluster()?, self.metadata.image());
+        let Some(mirror) = image.mirrors.sources.get(id) else { return Ok(()) };
+        let here = image.configured().filter(|(it, _)| matches!(it, ConfigResource::Group(_)));
+        let here = BTreeMap::from_iter(here.map(|(group, configs)| (group.name(), configs)));
+        let mut refused = Vec::new();
+        for name in BTreeSet::from_iter(names.iter().chain(here.keys()))
+            .into_iter()
+            .filter(|it| mirror.groups.matches(it))
+        {
+            let resource = Resource { resource_type: ResourceType::Group, name: name.clone() };
+            let theirs =
+                within("the settings of its groups", source.cluster.describe_config(&resource))
+                    .await?;
+            let theirs = theirs.into_iter().filter(|it| it.source == OF_GROUP);
+            let theirs = BTreeMap::from_iter(theirs.filter_map(|it| Some((it.name, it.value?))));
+            let ours = here.get(name).map(|it| BTreeMap::clone(it)).unwrap_or_default();
+            if theirs != ours && self.metadata.image().mirrors.is_standby_of(id) {
+                let removed =
+                    Vec::from_iter(ours.into_keys().filter(|key| !theirs.contains_key(key)));
+                refused.extend(
+                    own.alter_config(&resource, &theirs, &removed)
+                        .await
+                        .err()
+                        .map(|it| format!("{name} ({it})")),
+                );
+            }
+        }
+        sentence("this cluster refuses the settings of groups", refused, "").map_or(Ok(()), Err)
+    }
+}
+
+fn is_own(config: &BrokerConfig, user: &str) -> bool {
+    let (security, principal) = (&config.security, format!("User:{user}"));
+    let mut nodes =
+        [&security.to_brokers, &security.to_controllers].into_iter().filter_map(principal_of);
+    nodes.any(|it| it == principal)
+        || security.access.as_ref().is_some_and(|it| it.super_users.contains(&principal))
+}
+
+/// The records that make `wanted` of `here`. They may take several entries, so what takes access away comes first.
+fn changes(here: &Access, wanted: &Access) -> Vec<AccessRecord> {
+    let removed = here.acls.iter().filter(|it| !wanted.acls.contains(*it)).map(|it| (it, false));
+    let added = wanted.acls.iter().filter(|it| !here.acls.contains(*it)).map(|it| (it, true));
+    let mut acls = Vec::from_iter(added.chain(removed));
+    acls.sort_by_key(|(acl, is_there)| (acl.permission == Permission::Allow) == *is_there);
+    let mut records = Vec::from_iter(
+        acls.into_iter().map(|(acl, is_there)| AccessRecord::Acl { acl: acl.clone(), is_there }),
+    );
+    for key in BTreeSet::from_iter(here.quotas.keys().chain(wanted.quotas.keys())) {
+        let limit = wanted.quotas.get(key).copied();
+        if here.quotas.get(key).copied() != limit {
+            records.push(AccessRecord::Quota { entity: key.0.clone(), quantity: key.1, limit });
+        }
+    }
+    for key in BTreeSet::from_iter(here.credentials.keys().chain(wanted.credentials.keys())) {
+        let credential = wanted.credentials.get(key);
+        if here.credentials.get(key) != credential {
+            records.push(AccessRecord::Scram {
+                user: key.0.clone(),
+                mechanism: key.1,
+                credential: credential.cloned(),
+            });
+        }
+    }
+    records
+}
