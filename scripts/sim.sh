@@ -19,6 +19,7 @@
 #                                               usual faults
 #   ./scripts/sim.sh --compaction N [--from SEED]  N runs on a compacted topic, whose replicas move, rot and go back in time
 #   ./scripts/sim.sh --outages N [--from SEED]  N runs in which brokers have no controller for long; most with unclean elections
+#   ./scripts/sim.sh --disasters N [--from SEED]  N restores of a lost cluster, and N failovers with a failback; nodes crash
 #   ./scripts/sim.sh [--test NAME] --seed SEED  one seed again, by default one of --seeds; its timeline goes to sim-SEED.txt
 #
 # With --twice each seed is played again, and has to give the same timeline.
@@ -30,7 +31,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-usage() { sed -n '2,29s/^# \{0,1\}//p' "$0" >&2; exit 2; }
+usage() { sed -n '2,30s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 
 number() {
   case "${2:-}" in
@@ -61,6 +62,7 @@ while [ $# -gt 0 ]; do
     --streams) number "$@"; export OTTLA_SIM_SEEDS=$2; test=streams_tasks_have; shift 2 ;;
     --compaction) number "$@"; export OTTLA_SIM_SEEDS=$2; test=compacted_topics_keep; shift 2 ;;
     --outages) number "$@"; export OTTLA_SIM_SEEDS=$2; test=brokers_serve_without; shift 2 ;;
+    --disasters) number "$@"; export OTTLA_SIM_SEEDS=$2; test=rule_re; shift 2 ;;
     --every-step) export OTTLA_SIM_EVERY_STEP=1; shift ;;
     --twice) export OTTLA_SIM_TWICE=1; shift ;;
     --from) number "$@"; export OTTLA_SIM_FROM=$2; shift 2 ;;

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Ottla mirrors running clusters of Apache Kafka 3.9 and 4.4, and their clients move over. cases.py lists the cases.
+# The cases `standby-*` fail over from one Ottla to another, and back.
 # Needs a JDK (25 or later) and Maven, which fetches Kafka; without them it says so, and ends with 99.
 # OTTLA names a binary to test instead of building one. These are for the cases `move-*`:
 #   TOPICS     default 50, at least 7

@@ -4,13 +4,15 @@ import io
 import socket
 import struct
 import time
+from collections import Counter
 from dataclasses import dataclass
 
 from checksum import crc32c
 
-POLICY_VIOLATION = 44
+POLICY_VIOLATION, INVALID_PRODUCER_EPOCH = 44, 47
 EARLIEST, LATEST = -2, -1
 FETCH_BYTES = 8 << 20
+TRANSACTIONAL = 16
 
 
 class Refused(OSError):
@@ -79,9 +81,14 @@ def varint(number: int) -> bytes:
 
 def batch_of(value: bytes, key: bytes = b"key", producer_id: int = -1) -> bytes:
     """A batch of one record. With a producer's id it is that producer's first one."""
+    first = -1 if producer_id < 0 else 0
+    return stored_batch(value, key, 0, (producer_id, first, first))
+
+
+def stored_batch(value: bytes, key: bytes, attributes: int, id_epoch_and_sequence: tuple[int, int, int]) -> bytes:
     record = bytes(3) + varint(len(key)) + key + varint(len(value)) + value + bytes(1)
-    now, first = time.time_ns() // 1_000_000, -1 if producer_id < 0 else 0
-    checked = struct.pack(">hiqqqhii", 0, 0, now, now, producer_id, first, first, 1) + varint(len(record)) + record
+    now = time.time_ns() // 1_000_000
+    checked = struct.pack(">hiqqqhii", attributes, 0, now, now, *id_epoch_and_sequence, 1) + varint(len(record)) + record
     return struct.pack(">qiibI", 0, 9 + len(checked), -1, 2, crc32c(checked)) + checked
 
 
@@ -149,9 +156,10 @@ class Partition:
             yield from (batch for batch in fetched.batches if batch.base < end)
             start = fetched.batches[-1].end
 
-    def produce(self, stored: bytes) -> int:
+    def produce(self, stored: bytes, transactional_id: str | None = None) -> int:
         """Returns the offset that the batch is said to have."""
-        response = self.ask(0, 7, struct.pack(">hhi", -1, -1, 30000), struct.pack(">i", len(stored)) + stored)
+        owner = string(transactional_id) if transactional_id else struct.pack(">h", -1)
+        response = self.ask(0, 7, owner + struct.pack(">hi", -1, 30000), struct.pack(">i", len(stored)) + stored)
         response.skip_to_partition()
         error, offset = response.take("hq")
         if error:
@@ -174,3 +182,29 @@ def partitions(address: str) -> dict[str, Partition]:
             found.append(Partition(topic, number, leader, addresses.get(leader), response.numbers(), response.numbers()))
             response.numbers()
     return {str(partition): partition for partition in found if not partition.topic.startswith("__")}
+
+
+class Transaction:
+    """One that has begun. Nothing is repeated: for a cluster of one broker, which is every coordinator."""
+
+    def __init__(self, address: str, name: str):
+        self.address, self.name, self.sequences = address, name, Counter()
+        # Makes the coordinator's topic.
+        call(address, 10, 1, string(name) + b"\1")
+        response = call(address, 22, 1, string(name) + struct.pack(">i", 900_000))
+        _, error, self.producer_id, self.epoch = response.take("ihqh")
+        if error:
+            raise Refused(f"InitProducerId of {name}", error)
+        self.identity = string(name) + struct.pack(">qh", self.producer_id, self.epoch)
+
+    def write(self, partition: Partition, value: bytes) -> None:
+        response = call(self.address, 24, 1, self.identity + struct.pack(">i", 1) + string(partition.topic) + struct.pack(">ii", 1, partition.number))
+        response.take("i"), response.skip_to_partition()
+        if error := response.take("h")[0]:
+            raise Refused(f"AddPartitionsToTxn of {self.name}", error)
+        partition.produce(stored_batch(value, b"key", TRANSACTIONAL, (self.producer_id, self.epoch, self.sequences[str(partition)])), self.name)
+        self.sequences[str(partition)] += 1
+
+    def end(self, commits: bool) -> None:
+        if error := call(self.address, 26, 1, self.identity + bytes([commits])).take("ih")[1]:
+            raise Refused(f"EndTxn of {self.name}", error)

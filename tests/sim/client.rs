@@ -58,6 +58,13 @@ impl Client {
         }
     }
 
+    /// Turns to the cluster whose machines' names begin with `letter`.
+    pub fn of_cluster(mut self, letter: char) -> Client {
+        let address = |id| HostPort::new(format!("{letter}{id}"), 9092);
+        self.bootstrap = (1..=self.bootstrap.len()).map(address).collect();
+        self
+    }
+
     /// Sends a request to the broker at `address`.
     pub async fn ask<R: Request>(
         &mut self,

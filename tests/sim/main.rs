@@ -10,6 +10,7 @@
 //! - [`queues`]: a share group whose workers stall and die
 //! - [`streams`]: a Kafka Streams application whose instances come and go
 //! - [`tiering`]: topics whose old records lie in an object store that fails too
+//! - [`disasters`]: a lost cluster is restored, or its standby takes over and hands back
 //! - [`quorum_outage`]: brokers that go on without a controller
 //! - [`invariants`]: conditions that must hold at every moment
 //! - [`outage`]: the others serve while a minority keeps its faults; [`leaks`]: deleted topics leave nothing behind
@@ -38,6 +39,7 @@ mod checker;
 mod checker_tests;
 mod client;
 mod coverage;
+mod disasters;
 mod ending;
 mod faults;
 mod invariants;
@@ -180,4 +182,14 @@ fn compacted_topics_keep_the_last_values() {
 #[test]
 fn compacted_replicas_agree_after_unclean_elections() {
     seeds::run_all(Options::unclean_compaction, 2);
+}
+
+#[test]
+fn rule_restore_serves_every_uploaded_record() {
+    seeds::run_all(|seed| disasters::Drill::Restore.options(seed), 2);
+}
+
+#[test]
+fn rule_reversal_saves_what_it_truncates() {
+    seeds::run_all(|seed| disasters::Drill::Failback.options(seed), 2);
 }

@@ -64,6 +64,8 @@ pub struct Options {
     pub looks_for_leaks: bool,
     /// The number of times that the cluster goes to Kafka and back, while nothing else fails.
     pub round_trips: u32,
+    /// A drill with two clusters takes the place of the whole run.
+    pub drill: Option<crate::disasters::Drill>,
     /// The move, if the clients' topic is mirrored from another cluster.
     pub mirror: Option<MirrorPlan>,
     /// The share group, if one works on the clients' topic.
@@ -304,6 +306,7 @@ impl Options {
             has_outage: false,
             looks_for_leaks: false,
             round_trips: 0,
+            drill: None,
             mirror: None,
             queue: None,
             streams: None,

@@ -85,7 +85,10 @@ pub fn run(options: &Options) -> Outcome {
     let listening = trace::listen(&trace);
     head_start::set_first_producer_epoch(ProducerEpoch(options.plan.first_epoch));
     head_start::set_first_sequence(options.plan.first_sequence);
-    let running = || Run::new(options, &trace, &recorder).finish();
+    let running = || match options.drill {
+        Some(drill) => drill.run(options.seed, &trace, &recorder),
+        None => Run::new(options, &trace, &recorder).finish(),
+    };
     let finished = catch_unwind(AssertUnwindSafe(running))
         .unwrap_or_else(|_| Err(format!("panicked: {}", panics::take().unwrap_or_default())));
     drop(listening);

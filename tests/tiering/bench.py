@@ -4,6 +4,7 @@ import argparse
 import contextlib
 import os
 import re
+import shutil
 import signal
 import statistics
 import subprocess
@@ -142,6 +143,38 @@ def memory(work: Path, options: argparse.Namespace) -> None:
         print(f"  {(measured[1] - measured[0]) * 1024 / options.segments:.0f} bytes for a segment, as its leader and its coordinator")
 
 
+def restore(work: Path, options: argparse.Namespace) -> None:
+    """Real segments of one record each. All disks are deleted, and a new broker gets the objects."""
+    partitions, wave = 20, 2000
+    with S3Server(work) as server:
+        store = server.bucket("bench", work) if options.store == "s3" else Folder(work / "store")
+        lost = Brokers(work / "lost", 1, store.settings | {"remote.log.manager.copier.thread.pool.size": partitions})
+        with running(lost.nodes):
+            lost.create("many", ",".join("1" * partitions), {"remote.storage.enable": "true", "local.retention.ms": 1, "internal.segment.bytes": 150})
+            producer = Producer({"bootstrap.servers": lost.servers, "batch.num.messages": 1, "linger.ms": 0, "log_level": 0})
+            for first in range(0, options.objects, wave):
+                for number in range(first, written := min(options.objects, first + wave)):
+                    producer.produce("many", bytes(20), partition=number % partitions)
+                assert producer.flush(LONG_S) == 0
+                until("the uploads", lambda: lost.metric("ottla_remote_objects") >= written, pause)
+        shutil.rmtree(work / "lost")
+
+        heir = Brokers(work / "heir", 1, store.settings | {"cluster.id": "heir"})
+        with running(heir.nodes):
+            print(f"restore: {options.objects} objects in {partitions} partitions, to one broker, store: {options.store}")
+            counts = lambda: {kind: heir.metric(f'ottla_remote_requests_total{{kind="{kind}"') for kind in ("put", "get", "head", "list")}
+            for name, more in [("a dry run", ["--dry-run"]), ("the restore", [])]:
+                before, began = counts(), time.monotonic()
+                heir.tool("restore", "--from", store.settings["ottla.remote.storage.url"], *more, seconds=LONG_S)
+                took = time.monotonic() - began
+                print(f"  {name}: {took:.1f} s; {', '.join(f'{count - before[kind]} {kind}' for kind, count in counts().items())}", flush=True)
+            print(f"  the broker's memory at its peak: {memory_kib(heir.nodes[0], 'VmHWM') / 1024:.0f} MiB", flush=True)
+            began = time.monotonic()
+            said = heir.tool("consumer-perf-test", "--topic", "many", "--num-records", options.objects, "--timeout", 60_000, seconds=LONG_S)
+            assert f", {options.objects}, " in said, said
+            print(f"  all records were read back in {time.monotonic() - began:.1f} s", flush=True)
+
+
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(prog="bench.sh tiering")
     parser.add_argument("--parts", default="reads,memory")
@@ -149,13 +182,14 @@ if __name__ == "__main__":
     parser.add_argument("--megabytes", type=int, default=2000)
     parser.add_argument("--segment-megabytes", type=int, default=1024)
     parser.add_argument("--segments", type=int, default=100_000)
+    parser.add_argument("--objects", type=int, default=10_000)
     parser.add_argument("--probe", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.probe:
         sys.exit(run_probe(options.probe))
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     # So many small files are synced that a disk would take very long.
-    parts = {"reads": (reads, None), "memory": (memory, "/dev/shm")}
+    parts = {"reads": (reads, None), "memory": (memory, "/dev/shm"), "restore": (restore, None)}
     for name in options.parts.split(","):
         if name not in parts:
             parser.error(f"no part is called '{name}'")

@@ -11,6 +11,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+import restores
 from brokers import Brokers
 from free_ports import free_ports
 from launcher import running, start
@@ -28,6 +29,10 @@ def test_folder(work: Path) -> None:
 
 def test_s3(work: Path) -> None:
     life_of_a_cluster(work, server.bucket("life", work))
+
+
+def test_restore(work: Path) -> None:
+    restores.drill(work, server.bucket("drill", work) if server.process else Folder(work / "store"))
 
 
 def test_wrong_store(work: Path) -> None:
@@ -217,11 +222,13 @@ def deletions_empty_the_store(topic: Topic, store, work: Path) -> None:
     until("retention by time", lambda: not last_offsets())
 
     assert store.keys()
+    until("a manifest", lambda: store.keys(".manifest"))
     brokers.tool("topics", "--delete", "--topic", "[a-z]+")
     until("the objects and uploads of deleted topics to go", lambda: not store.keys() and not store.has_uploaded_parts())
+    until("the manifests to go", lambda: not store.keys(".manifest"))
 
 
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory() as folder, S3Server(Path(folder)) as server:
-        run_tests(tests_of(sys.modules[__name__]), sys.argv[1:])
+        run_tests(tests_of(restores, sys.modules[__name__]), sys.argv[1:])

@@ -32,6 +32,11 @@ class Topic:
         brokers.create(name, replicas, settings)
         self.plain = self.producer({})
 
+    def move_to(self, brokers: Brokers, end: int) -> None:
+        """Another cluster has the records below `end` from now on."""
+        self.brokers, self.records = brokers, {offset: record for offset, record in self.records.items() if offset < end}
+        self.plain = self.producer({})
+
     def producer(self, settings: dict) -> Producer:
         quick = {"enable.idempotence": True, "batch.size": SEGMENT_BYTES // 4, "retry.backoff.max.ms": 200, "log_level": 0}
         return Producer({"bootstrap.servers": self.brokers.servers, **quick, **settings})

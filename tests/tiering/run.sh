@@ -3,7 +3,7 @@
 # micromamba fetches SeaweedFS into target/. Without it, or without a JDK and Maven, what needs them says so and is skipped.
 # OTTLA names a binary to test instead of building one; LIB_TESTS then names the program with the unit tests.
 #
-#   tests/tiering/run.sh [folder] [s3] [wrong_store] [contract]
+#   tests/tiering/run.sh [restore_refusals] [restore_beside_the_living] [restore_twice] [folder] [s3] [restore] [wrong_store] [contract]
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 

@@ -3,6 +3,7 @@
 import contextlib
 import glob
 import json
+import re
 import shutil
 import subprocess
 import urllib.request
@@ -20,6 +21,7 @@ DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 # No marker is as long, and every segment is longer.
 MARKER_BYTES = 99
+MANIFEST_MAGIC = b"OTLM"
 
 
 class Folder:
@@ -27,15 +29,16 @@ class Folder:
         self.path = path
         self.settings = {"ottla.remote.storage.url": f"file://{path}"}
 
-    def keys(self) -> list[str]:
+    def keys(self, suffix: str = ".segment") -> list[str]:
         # Unlike pathlib's, this glob bears folders that vanish meanwhile.
-        return sorted(glob.glob("*/*/*/*.segment", root_dir=self.path))
+        return sorted(glob.glob(f"*/*/*/*{suffix}", root_dir=self.path))
 
     def has_uploaded_parts(self) -> bool:
-        """Of segments. A broker that is killed may leave an upload without parts, or that of its marker."""
+        """Of segments. A broker that is killed may leave an upload without parts, or that of its marker or of a manifest."""
         for name in glob.glob(".uploads/*/part-size", root_dir=self.path):
             with contextlib.suppress(FileNotFoundError):
-                if int((self.path / name).read_text() or 0) > MARKER_BYTES:
+                size = self.path / name
+                if int(size.read_text() or 0) > MARKER_BYTES and not MANIFEST_MAGIC.startswith(size.with_name("data").read_bytes()[:4]):
                     return True
         return False
 
@@ -78,14 +81,14 @@ class Bucket:
         with DIRECT.open(request, timeout=PATIENCE_S) as response:
             return response.read()
 
-    def keys(self) -> list[str]:
+    def keys(self, suffix: str = ".segment") -> list[str]:
         page = ElementTree.fromstring(self.request("GET", "?list-type=2"))
         assert page.findtext("{*}IsTruncated") == "false"
-        return sorted(key.text for key in page.findall("{*}Contents/{*}Key") if key.text.endswith(".segment"))
+        return sorted(key.text for key in page.findall("{*}Contents/{*}Key") if key.text.endswith(suffix))
 
     def has_uploaded_parts(self) -> bool:
         uploads = ElementTree.fromstring(self.request("GET", "?uploads")).findall("{*}Upload")
-        uploads = [it for it in uploads if "/owners/" not in it.findtext("{*}Key", "")]
+        uploads = [it for it in uploads if not re.search("/(owners|manifests)/", it.findtext("{*}Key", ""))]
         return any(b"<Part>" in self.request("GET", f"/{it.findtext('{*}Key')}?uploadId={it.findtext('{*}UploadId')}") for it in uploads)
 
     def get(self, key: str) -> bytes:

@@ -1,0 +1,113 @@
+//! A primary is cut off from its standby, goes on for a while, and dies. The standby takes over, and hands back.
+
+use std::collections::BTreeSet;
+
+use ottla_client::mirrors::{MirrorStart, Promotion, PromotionProgress};
+use ottla_client::{ClientFailure, Cluster};
+use serde_json::Value;
+
+use super::site::{Site, committed_in, end_of, expect_same, not_yet};
+
+pub async fn run([mut primary, mut standby]: [Site; 2]) -> Result<(), String> {
+    primary.create(&[("internal.segment.bytes", "1200")]).await?;
+    primary.set_crashing(true);
+    standby.set_crashing(true);
+    let start = mirror_of(&primary);
+    standby.until("start", async |cluster| cluster.start_standby(&start).await).await?;
+    primary.work(15).await?;
+    let before = end_of(&primary.log().await?);
+    primary.commit(before).await?;
+    standby.await_offset(|it| it == before).await?;
+    // The standby may get the records of this transaction, and never its marker.
+    let open = primary.begin().await;
+    primary.work(usize::try_from(primary.random.below(4)).unwrap()).await?;
+    primary.cut_off_from(&standby);
+    if let Some(open) = open {
+        primary.end(open, true).await;
+    }
+    primary.work(usize::try_from(primary.random.below(10)).unwrap()).await?;
+    let lost = primary.log().await?;
+    primary.commit(end_of(&lost)).await?;
+    primary.set_down(true);
+
+    promote(&standby, true).await?;
+    standby.await_offset(|it| it == before).await?;
+    standby.work(usize::try_from(standby.random.below(20)).unwrap()).await?;
+    let log = standby.log().await?;
+    standby.commit(end_of(&log)).await?;
+    standby
+        .until("stop", async |cluster| match cluster.mirror_sources().await?.first() {
+            Some(source) => cluster.stop_mirror(Some(source)).await.map(drop),
+            None => Ok(()),
+        })
+        .await?;
+
+    primary.mend();
+    primary.set_down(false);
+    primary.forget_acknowledged();
+    let (start, mut saved) = (mirror_of(&standby), Vec::new());
+    primary.until("reverse", async |cluster| reverse(cluster, &start, &mut saved).await).await?;
+    let mut kept = BTreeSet::from_iter(committed_in(&log).into_values());
+    for line in String::from_utf8_lossy(&saved).lines() {
+        let record: Value = serde_json::from_str(line).map_err(|it| it.to_string())?;
+        if record["transaction"].is_null() {
+            primary.recorder.count("saved records");
+            kept.insert(record["value"]["text"].as_str().unwrap_or_default().to_owned());
+        }
+    }
+    let written = committed_in(&lost).into_values().chain(committed_in(&log).into_values());
+    expect_same("what is kept or saved", &kept, &written.collect())?;
+
+    primary.await_offset(|it| it == end_of(&log)).await?;
+    promote(&primary, false).await?;
+    expect_same("the former primary", &committed_in(&primary.log().await?), &committed_in(&log))?;
+    primary.work(10).await?;
+    standby.set_down(true);
+    let mut later = committed_in(&primary.check_replicas().await?);
+    later.retain(|offset, _| *offset < end_of(&log));
+    expect_same("the former primary, later", &later, &committed_in(&log))
+}
+
+fn mirror_of(source: &Site) -> MirrorStart {
+    // A run is too short for the usual timeouts.
+    let timeouts = [
+        ("request.timeout.ms", "2000"),
+        ("socket.connection.setup.timeout.ms", "500"),
+        ("default.api.timeout.ms", "3000"),
+    ];
+    MirrorStart {
+        bootstrap_servers: source.addresses(),
+        properties: timeouts.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
+        topics: vec!["*".to_owned()],
+        groups: vec!["*".to_owned()],
+        ..MirrorStart::default()
+    }
+}
+
+async fn promote(site: &Site, is_forced: bool) -> Result<(), String> {
+    let promotion = Promotion { is_forced, ..Promotion::default() };
+    site.until("promote", async |cluster| match cluster.promote_mirrored(&promotion).await? {
+        report if report.progress == PromotionProgress::Promoted => Ok(()),
+        report => not_yet(format!("{report:?}")),
+    })
+    .await
+}
+
+/// One round of `mirror reverse`. It is done once nothing is left to truncate.
+async fn reverse(
+    cluster: &Cluster,
+    start: &MirrorStart,
+    saved: &mut Vec<u8>,
+) -> Result<(), ClientFailure> {
+    let (_, tails) = cluster.reverse_mirror(start, true).await?;
+    if tails.is_empty() {
+        return Ok(());
+    }
+    let mut file = Vec::new();
+    for tail in tails.iter().filter(|it| it.start_offset < it.end_offset) {
+        cluster.save_tail(tail, &mut file).await?;
+    }
+    saved.extend(file);
+    cluster.truncate_tails(tails).await?;
+    not_yet("tails were truncated")
+}
