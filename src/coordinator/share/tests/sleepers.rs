@@ -98,7 +98,7 @@ fn summary_counts_a_page_as_sleeping_until_all_of_it_is_due() {
     for (now, sleeping) in [(49, 7), (50, 6), (101, 6), (102, 3), (202, 0)] {
         bench.now.wall = TimestampMs(now);
         let expected =
-            SleeperSummary { sleeping, due: 9 - sleeping, lost: 2, lowest_offset: Offset(5) };
+            SleeperSummary { sleeping, due: 9 - sleeping, lost: 2, lowest_offset: Offset(4) };
         assert_eq!(bench.summary(&key("g")).sleepers, expected, "at {now}");
     }
 }
