@@ -41,6 +41,7 @@ fn is_administrative(api: ApiKey) -> bool {
         "Incremental",
         "Remove",
         "Renew",
+        "Restore",
         "Unregister",
         "Update",
     ];
