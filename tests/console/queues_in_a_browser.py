@@ -1,12 +1,15 @@
 """A share group in the console: who holds what, why it stands still, and its dead letters, which are searched, edited and
 sent back; records that sleep, which are woken and cancelled. PICTURES names a folder for pictures."""
 
+import contextlib
 import json
 import os
 import pathlib
 import subprocess
 import tempfile
+import threading
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 from launcher import cluster, running
 from waiting import until
@@ -149,6 +152,24 @@ def queue_without_sleepers_is_asked_for_them_only_when_their_tab_opens(one) -> N
     assert sum("workers/sleepers" in url for url in asked) == 1, asked
 
 
+@contextlib.contextmanager
+def idle_worker():
+    """Only a share partition with a worker stays loaded, and knows its hot keys."""
+    is_done = threading.Event()
+
+    def poll() -> None:
+        while not is_done.is_set():
+            assert not remind("fetch?timeout=500")["records"]
+
+    with ThreadPoolExecutor() as pool:
+        polling = pool.submit(poll)
+        try:
+            yield
+        finally:
+            is_done.set()
+    polling.result()
+
+
 def page_names_the_hot_key_and_the_record_that_holds_it(one) -> None:
     ottla("topics --create --topic notes --config retention.ms=604800000")
     ottla("configs --alter --group reminders --add-config share.auto.offset.reset=earliest,"
@@ -158,13 +179,14 @@ def page_names_the_hot_key_and_the_record_that_holds_it(one) -> None:
     for value, hours in [("coffee", 5), ("tea", 50), ("more tea", 51), (MARKUP, 24 * 30)]:
         note("anna", value, hours * 3_600_000)
     remind("release", {"receipts": [record["receipt"] for record in remind("fetch?timeout=20000")["records"]]})
-    one.open("queues/reminders")
-    one.sees(".facts", "Back-off: 30 min, 2 h. Order: by key.")
-    one.sees(".health .number", "5delayed")
-    one.sees(".attention", "retention", "a delay is longer than the retention")
-    expect(rows(one, "Hot keys").locator("td").first).to_have_text(MARKUP)
-    picture(one, "hot-key")
-    rows(one, "Hot keys").get_by_role("link").click()
+    with idle_worker():
+        one.open("queues/reminders")
+        one.sees(".facts", "Back-off: 30 min, 2 h. Order: by key.")
+        one.sees(".health .number", "5delayed")
+        one.sees(".attention", "retention", "a delay is longer than the retention")
+        expect(rows(one, "Hot keys").locator("td").first).to_have_text(MARKUP)
+        picture(one, "hot-key")
+        rows(one, "Hot keys").get_by_role("link").click()
     one.sees(".detail", "back-off after 1 delivery, and is due in 30 min")
     one.sees(".detail pre", "step 0")
     expect(rows(one, "Delayed records")).to_have_count(5)

@@ -172,10 +172,11 @@ mod tests {
 
     /// A stand-in for a broker, which exits when its stdin closes.
     fn stand_in(directory: &Path) -> PathBuf {
-        use std::os::unix::fs::PermissionsExt;
         let path = directory.join("broker");
-        std::fs::write(&path, "#!/bin/sh\nread -r line\nexit 7\n").unwrap();
-        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
+        // Not written by this process: another test's child could inherit the open file, and keep it busy (ETXTBSY).
+        let write = r#"printf '#!/bin/sh\nread -r line\nexit 7\n' >"$0" && chmod +x "$0""#;
+        let status = std::process::Command::new("sh").args(["-c", write]).arg(&path).status();
+        assert!(status.unwrap().success());
         path
     }
 
