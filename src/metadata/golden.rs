@@ -379,9 +379,10 @@ fn golden_of_mirrors() -> Vec<(MetadataRecord, &'static str)> {
         (
             MirrorRecord::Reversed {
                 topic_id,
+                turn: 7,
                 truncations: Arc::new([(PartitionId(3), truncation)].into()),
             },
-            "01190000000000000000000000000000000011020000000300000000000000050000000000000009000000020000",
+            "0119000000000000000000000000000000001102000000030000000000000005000000000000000900000002000000000700",
         ),
     ];
     records.map(|(record, stored)| (MetadataRecord::Mirror(record), stored)).into()

@@ -20,12 +20,14 @@ pub struct Mirrors {
     pub topics: OrdMap<TopicId, Arc<MirroredTopic>>,
     /// The sealing topics with whose promotion their mirror ceases to take new topics.
     last: OrdSet<TopicId>,
+    /// The topics whose promotion is forced, or was.
+    forced: OrdSet<TopicId>,
     /// The patterns that a source's topics no longer include, since the promotion of all. Never empty sets.
     former: OrdMap<String, BTreeSet<String>>,
     /// The sources whose ACLs, quotas, users and settings of groups are copied too. A promotion ends that.
     standbys: OrdSet<String>,
-    /// The topics that were this cluster's own before they were mirrored (rule `reversal`).
-    reversed: OrdMap<TopicId, Arc<Truncations>>,
+    /// The topics that were this cluster's own before they were mirrored (rule `reversal`), each with its turn.
+    reversed: OrdMap<TopicId, (i32, Arc<Truncations>)>,
 }
 
 pub type Truncations = BTreeMap<PartitionId, Truncation>;
@@ -145,7 +147,7 @@ pub enum MirrorRecord {
     /// This cluster has become a source's standby.
     Standby { cluster_id: String },
     /// A topic is reversed. Each new truncation repeats the record.
-    Reversed { topic_id: TopicId, truncations: Arc<Truncations> },
+    Reversed { topic_id: TopicId, turn: i32, truncations: Arc<Truncations> },
 }
 
 impl Mirrors {
@@ -169,13 +171,23 @@ impl Mirrors {
         ends.get(usize::try_from(partition.0).ok()?).copied()
     }
 
+    /// True if the topic's source may have had records that it lacks.
+    pub fn is_promoted_by_force(&self, topic: TopicId) -> bool {
+        self.forced.contains(&topic) && !self.is_read_only(topic)
+    }
+
     pub fn is_standby_of(&self, source_cluster_id: &str) -> bool {
         self.standbys.contains(source_cluster_id)
     }
 
     /// None unless the topic is reversed.
     pub fn truncations(&self, topic: TopicId) -> Option<&Truncations> {
-        self.reversed.get(&topic).map(|it| &**it)
+        self.reversed.get(&topic).map(|(_, truncations)| &**truncations)
+    }
+
+    /// How often the topic had changed its direction when it was last reversed here, counting that time.
+    pub fn turn(&self, topic: TopicId) -> i32 {
+        self.reversed.get(&topic).map_or(0, |(turn, _)| *turn)
     }
 
     /// True from a topic's reversal until its promotion.
@@ -241,6 +253,7 @@ impl Mirrors {
                     diverged: diverged.clone(),
                 };
                 self.last.remove(topic_id);
+                self.forced.remove(topic_id);
                 self.topics.insert(*topic_id, Arc::new(topic));
             }
             MirrorRecord::Sealed { topics, seal, is_forced, is_last } => {
@@ -259,9 +272,9 @@ impl Mirrors {
                 topics.iter().try_for_each(|(id, ends)| self.promote(*id, ends))?;
             }
             MirrorRecord::Standby { cluster_id } => _ = self.standbys.insert(cluster_id.clone()),
-            MirrorRecord::Reversed { topic_id, truncations } => {
+            MirrorRecord::Reversed { topic_id, turn, truncations } => {
                 self.topics.get(topic_id).ok_or(*topic_id)?;
-                self.reversed.insert(*topic_id, Arc::clone(truncations));
+                self.reversed.insert(*topic_id, (*turn, Arc::clone(truncations)));
             }
         }
         Ok(())
@@ -275,11 +288,16 @@ impl Mirrors {
     pub(super) fn remove_topic(&mut self, id: TopicId) {
         self.topics.remove(&id);
         self.reversed.remove(&id);
+        self.forced.remove(&id);
         self.last.remove(&id);
     }
 
     fn set_phase(&mut self, id: TopicId, phase: MirrorPhase) -> Result<(), TopicId> {
-        Arc::make_mut(self.topics.get_mut(&id).ok_or(id)?).phase = phase;
+        let topic = Arc::make_mut(self.topics.get_mut(&id).ok_or(id)?);
+        if matches!(phase, MirrorPhase::Sealing { is_forced: true, .. }) {
+            self.forced.insert(id);
+        }
+        topic.phase = phase;
         self.last.remove(&id);
         Ok(())
     }
@@ -312,10 +330,20 @@ impl Mirrors {
                     Some(MirrorRecord::Promoted { topics: vec![(topic_id, ends)] })
                 }
             };
+            // A promotion has no field for that. Its seal says it.
+            let forced = self.is_promoted_by_force(topic_id).then(|| MirrorRecord::Sealed {
+                topics: vec![topic_id],
+                seal: 0,
+                is_forced: true,
+                is_last: false,
+            });
             let reversed = self.reversed.get(&topic_id).cloned();
-            let reversed =
-                reversed.map(|truncations| MirrorRecord::Reversed { topic_id, truncations });
-            [topic.to_record(topic_id)].into_iter().chain(phase).chain(reversed)
+            let reversed = reversed.map(|(turn, truncations)| MirrorRecord::Reversed {
+                topic_id,
+                turn,
+                truncations,
+            });
+            [topic.to_record(topic_id)].into_iter().chain(forced).chain(phase).chain(reversed)
         });
         // Former patterns have no field. They are those that a source's next record takes away.
         let sources = self.sources.values().flat_map(|mirror| {

@@ -95,6 +95,7 @@ ottla_protocol::message! {
     pub message StoredReversed (flexible 0) {
         topic_id: Uuid [0..];
         truncations: Vec<StoredTruncation> [0..];
+        turn: i32 [0..];
     }
 }
 
@@ -154,14 +155,15 @@ pub(super) fn store(record: &MirrorRecord, w: &mut Writer) -> Result<(), EncodeE
         MirrorRecord::Standby { cluster_id } => {
             StoredStandby { cluster_id: text(cluster_id) }.encode(w, 0)
         }
-        MirrorRecord::Reversed { topic_id, truncations } => {
+        MirrorRecord::Reversed { topic_id, turn, truncations } => {
             let truncations = truncations.iter().map(|(partition, it)| StoredTruncation {
                 partition: partition.0,
                 offset: it.offset.0,
                 saved_end: it.saved_end.0,
                 leader_epoch: it.leader_epoch.0,
             });
-            StoredReversed { topic_id: topic_id.0, truncations: truncations.collect() }.encode(w, 0)
+            StoredReversed { topic_id: topic_id.0, truncations: truncations.collect(), turn: *turn }
+                .encode(w, 0)
         }
     }
 }
@@ -209,7 +211,11 @@ pub(super) fn load(kind: u32, r: &mut Reader) -> Result<MirrorRecord, RecordErro
                 (PartitionId(it.partition), Truncation { offset, saved_end, leader_epoch })
             });
             let truncations = Arc::new(truncations.collect());
-            MirrorRecord::Reversed { topic_id: TopicId(stored.topic_id), truncations }
+            MirrorRecord::Reversed {
+                topic_id: TopicId(stored.topic_id),
+                turn: stored.turn,
+                truncations,
+            }
         }
         other => return Err(RecordError::UnknownType(other)),
     })

@@ -144,15 +144,7 @@ impl Run<'_> {
     fn new(options: &Options, trace: &Arc<Trace>, recorder: &Arc<Recorder>) -> Self {
         let links = Arc::<Links>::default();
         trace.note("run", format_args!("{:?}", options.weights));
-        let mut sim = turmoil::Builder::new()
-            .rng_seed(mix(options.seed))
-            .epoch(UNIX_EPOCH)
-            .simulation_duration(Duration::from_secs(3_600))
-            .min_message_latency(Duration::ZERO)
-            .max_message_latency(LATENCY)
-            .tcp_capacity(1_024)
-            .enable_random_order()
-            .build();
+        let mut sim = simulation(options.seed);
         let machines: Vec<_> = (1..=options.nodes)
             .map(|id| {
                 Machine::new(id, (mix(options.seed), options.old_build.clone()), &links, trace)
@@ -482,4 +474,17 @@ impl Run<'_> {
             self.restart(machine);
         }
     }
+}
+
+/// A network without hosts.
+pub fn simulation<'a>(seed: u64) -> Sim<'a> {
+    turmoil::Builder::new()
+        .rng_seed(mix(seed))
+        .epoch(UNIX_EPOCH)
+        .simulation_duration(Duration::from_secs(3_600))
+        .min_message_latency(Duration::ZERO)
+        .max_message_latency(LATENCY)
+        .tcp_capacity(1_024)
+        .enable_random_order()
+        .build()
 }

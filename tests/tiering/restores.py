@@ -10,6 +10,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from confluent_kafka import Consumer
+
 from brokers import Brokers
 from launcher import running, spawn, start
 from records import TIERED, Topic
@@ -136,6 +138,7 @@ def drill(work: Path, store: Store) -> None:
 
         work_goes_on(orders, end)
         survives_a_restart_and_another_leader(lost, end)
+        new_schema_skips_the_ids_that_may_be_lost(brokers, work)
         assert keys_of(store, "lost") == old_objects
         deletions_wait_for_the_hand_over(lost, store, work)
 
@@ -243,6 +246,11 @@ def work_goes_on(orders: Topic, end: int) -> None:
     assert next_offset("console-share-consumer", "workers") == end + 1
 
 
+def new_schema_skips_the_ids_that_may_be_lost(brokers: Brokers, work: Path) -> None:
+    (schema := work / "name.avsc").write_text('"string"')
+    assert int(expect(r"[Ii][Dd]\D*(\d+)", brokers.tool("schemas", "register", "--subject", "names-value", schema))[1]) > 100_000
+
+
 def survives_a_restart_and_another_leader(lost: Lost, end: int) -> None:
     orders, brokers = lost.orders, lost.orders.brokers
     describe = ("topics", "--describe", "--topic", "orders")
@@ -292,6 +300,7 @@ def test_restore_refusals(work: Path) -> None:
         orders = tier_some(brokers, "orders")
         brokers.tool("acls", "--add", "--allow-principal", "User:ada", "--topic", "orders")
         brokers.tool("configs", "--alter", "--user", "ada", "--add-config", "producer_byte_rate=1024")
+        brokers.tool("consumer-groups", "--reset-offsets", "--group", "readers", "--topic", "orders", "--to-offset", 1, "--execute")
         until_in_a_manifest(store, "lost")
     objects, manifests = keys_of(store, "lost"), keys_of(store, "lost", ".manifest")
 
@@ -322,6 +331,12 @@ def test_restore_refusals(work: Path) -> None:
         brokers.create("early", "1", {})
         refused("This cluster is not empty: it has the topics early", anyway)
         brokers.tool("topics", "--delete", "--topic", "early")
+
+        member = Consumer({"bootstrap.servers": brokers.servers, "group.id": "readers", "group.protocol": "consumer", "log_level": 0})
+        member.subscribe(["orders"])
+        brokers.until_said(r"readers\s+(?!Empty)\w", "consumer-groups", "--list", "--state")
+        refused("the groups readers have members", anyway, "--dry-run")
+        member.close()
 
         with cluster(work, "neighbour", 1, store) as neighbour:
             neighbour.create("others", "1", TIERED)

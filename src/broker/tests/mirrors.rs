@@ -22,7 +22,7 @@ use ottla_net::{BoxStream, HostPort, Listener, Network};
 use ottla_node::seams::Seams;
 use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use ottla_record::BatchBuilder;
-use ottla_schema::registry::Change;
+use ottla_schema::registry::{Change, ChangeResponse};
 use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType as Kind};
 use ottla_types::testing::until;
 use ottla_types::{LeaderEpoch, Offset, TopicPartition};
@@ -556,27 +556,38 @@ async fn what_the_source_gets_after_the_promotion_is_a_difference() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn mirrored_registry_knows_the_schemas_and_refuses_new_ones_until_its_promotion() {
+    assert_eq!(first_schema_id_after(&Promotion::default()).await, 2);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn registry_that_is_promoted_by_force_skips_the_ids_that_its_source_may_have_given() {
+    let id = first_schema_id_after(&Promotion { is_forced: true, ..Promotion::default() }).await;
+    assert!(id > 100_000, "{id}");
+}
+
+async fn first_schema_id_after(promotion: &Promotion) -> i32 {
     let (here, source) = pair().await;
     let register = async |side: &Side, subject: &str| {
-        let schema = serde_json::from_str(r#"{"schema": "\"int\""}"#).unwrap();
+        let schema = serde_json::json!({ "schema": format!("{subject:?}") });
         let change = Change::Register {
             subject: subject.to_owned(),
-            schema,
+            schema: serde_json::from_value(schema).unwrap(),
             normalize: false,
             force: false,
         };
         side.client.alter_schemas(Some(&change)).await.unwrap().outcome.unwrap()
     };
-    let known = register(&source, "old").await.unwrap();
+    let known = register(&source, "int").await.unwrap();
     here.client.start_mirror(&mirror("2:9092", &["_schemas"])).await.unwrap();
     let end = source.client.span_of_schemas().await.unwrap().end;
     here.caught_up("_schemas", end.0).await;
-    assert_eq!(register(&here, "old").await, Ok(known), "serializers register what is there");
-    let refusal = register(&here, "new").await.unwrap_err();
+    assert_eq!(register(&here, "int").await, Ok(known), "serializers register what is there");
+    let refusal = register(&here, "long").await.unwrap_err();
     assert!(refusal.code == 42205 && refusal.message.contains("ottla mirror promote"), "{refusal}");
-    here.promote(&Promotion::default()).await;
-    register(&here, "new").await.unwrap();
+    here.promote(promotion).await;
+    let Ok(ChangeResponse::Schema(new)) = register(&here, "long").await else { panic!("refused") };
     tokio::join!(biased; here.node.stop(), source.node.stop());
+    new.id
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

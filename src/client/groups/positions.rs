@@ -67,16 +67,34 @@ impl Cluster {
         .await
     }
 
-    /// Reads where share groups have to begin if they lose all other state: at their first unfinished records.
-    pub async fn share_positions_of(
+    /// Reads the positions of groups of both kinds. Those of a share group are its first unfinished records.
+    pub async fn positions_of_any(
         &self,
-        groups: &BTreeSet<String>,
+        groups: BTreeSet<String>,
+        is_share: impl Fn(&str) -> bool,
+        require_stable: bool,
     ) -> Result<PerGroup<PerPartition<Position>>, ClientFailure> {
-        self.call_each(groups, fetch_of_share_group).await
+        let (shares, others) = groups.into_iter().partition(|id| is_share(id));
+        let mut found = self.positions_of(&others, require_stable).await?;
+        found.extend(self.call_each(&shares, fetch_of_share_group).await?);
+        Ok(found)
+    }
+
+    /// As [`Cluster::commit_mirrored`], for groups of both kinds.
+    pub async fn set_positions_of_any(
+        &self,
+        groups: BTreeMap<String, Positions>,
+        is_share: impl Fn(&str) -> bool,
+        mirror_version: i64,
+    ) -> Result<PerGroup<PerPartition<()>>, ClientFailure> {
+        let (shares, others) = groups.into_iter().partition(|(id, _)| is_share(id));
+        let mut set = self.commit_mirrored(&others, mirror_version).await?;
+        set.extend(self.reset_share_positions(&shares).await?);
+        Ok(set)
     }
 
     /// Lets share groups begin anew at these positions. Coordinators refuse those with members with NON_EMPTY_GROUP.
-    pub async fn reset_share_positions(
+    async fn reset_share_positions(
         &self,
         groups: &BTreeMap<String, Positions>,
     ) -> Result<PerGroup<PerPartition<()>>, ClientFailure> {

@@ -91,6 +91,7 @@ impl Cluster {
                 _ if !batch.header.is_transactional() => None,
                 Some((_, true)) => None,
                 Some((_, false)) => Some("aborted"),
+                None if tail.committing.contains(&producer.0) => None,
                 None => Some("uncommitted"),
             };
             for record in batch.records().map_err(unreadable)? {

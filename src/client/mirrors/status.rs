@@ -12,7 +12,7 @@ use crate::mirrors::{VERSION, strings};
 use ottla_net::client::ClientError;
 use ottla_protocol::own::describe_mirrors::{
     DescribeMirrorsRequest, DescribeMirrorsResponse, DescribedMirroredGroup,
-    DescribedMirroredPartition, DescribedSource,
+    DescribedMirroredPartition, DescribedMirroredTopic, DescribedSource,
 };
 use ottla_types::{LeaderEpoch, NodeId, Offset, PartitionId, TopicName};
 
@@ -200,17 +200,14 @@ impl Cluster {
         Ok(response.sources.iter().map(|source| source.cluster_id.to_string()).collect())
     }
 
-    /// The ids that the mirrored topics have at their sources, as far as the broker tells them.
-    pub async fn mirrored_topic_ids(
+    /// The mirrored and promoted topics, as one broker describes them.
+    pub async fn mirrored_topics(
         &self,
-    ) -> Result<BTreeMap<TopicName, ottla_types::TopicId>, ClientFailure> {
+    ) -> Result<BTreeMap<TopicName, DescribedMirroredTopic>, ClientFailure> {
         let response =
             self.any().await?.call_at(VERSION, &DescribeMirrorsRequest::default()).await?;
         ClientFailure::check(response.error_code, response.error_message.as_deref())?;
-        let known = response.topics.iter().filter(|it| !it.source_topic_id.is_nil());
-        Ok(known
-            .map(|it| (TopicName::new(&it.name), ottla_types::TopicId(it.source_topic_id)))
-            .collect())
+        Ok(response.topics.into_iter().map(|it| (TopicName::new(&it.name), it)).collect())
     }
 
     async fn mirrors_of(&self, broker: NodeId) -> Result<DescribeMirrorsResponse, ClientFailure> {
@@ -339,7 +336,6 @@ fn duration(ms: i64) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ottla_protocol::own::describe_mirrors::DescribedMirroredTopic;
 
     /// A broker's response with topic `t` of two partitions: (index, leader epoch, high watermark).
     fn response(version: i64, phase: i8, led: &[(i32, i32, i64)]) -> DescribeMirrorsResponse {

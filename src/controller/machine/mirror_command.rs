@@ -61,6 +61,8 @@ pub struct StartStandby {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReversedTopic {
     pub topic_id: TopicId,
+    /// See [`ottla_metadata::Mirrors::turn`].
+    pub turn: i32,
     pub source_topic_id: Option<TopicId>,
 }
 

@@ -41,7 +41,7 @@ pub(super) fn change(before: &Image, record: &MirrorRecord) -> Option<String> {
         MirrorRecord::Standby { cluster_id } => {
             format!("ACLs, quotas, users and settings of groups follow cluster {cluster_id}")
         }
-        MirrorRecord::Reversed { topic_id, truncations } => {
+        MirrorRecord::Reversed { topic_id, truncations, .. } => {
             let known = before.mirrors.truncations(*topic_id);
             let new =
                 truncations.iter().filter(|(at, it)| known.and_then(|all| all.get(at)) != Some(it));

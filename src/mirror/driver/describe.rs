@@ -49,6 +49,7 @@ impl MirrorDriver {
                 name: topic.name.as_str().into(),
                 source_cluster_id: (&mirrored.source_cluster_id).into(),
                 source_topic_id: mirrored.source_topic_id.unwrap_or(TopicId::ZERO).0,
+                turn: image.mirrors.turn(*id),
                 phase: phase as i8,
                 partition_count: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
                 partitions: match phase == Phase::Promoted {

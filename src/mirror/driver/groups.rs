@@ -274,13 +274,8 @@ impl MirrorDriver {
                 Err(failure) => group.fail("its offsets cannot be read here", &failure, pass.now),
             }
         }
-        let (of_shares, of_others) =
-            due.clone().into_iter().partition(|(id, _)| groups.is_share(id));
-        let committing = async {
-            let mut committed = own.commit_mirrored(&of_others, pass.version).await?;
-            committed.extend(own.reset_share_positions(&of_shares).await?);
-            Ok::<_, ClientFailure>(committed)
-        };
+        let committing =
+            own.set_positions_of_any(due.clone(), |id| groups.is_share(id), pass.version);
         let committed = tokio::time::timeout(PATIENCE, committing).await;
         let committed =
             committed.map_err(|_| "the coordinators of groups here do not answer".to_owned())?;
@@ -343,10 +338,7 @@ impl Groups {
         ids: BTreeSet<String>,
         require_stable: bool,
     ) -> Result<PerGroup<PerPartition<Position>>, ClientFailure> {
-        let (shares, others) = ids.into_iter().partition(|id| self.is_share(id));
-        let mut found = cluster.positions_of(&others, require_stable).await?;
-        found.extend(cluster.share_positions_of(&shares).await?);
-        Ok(found)
+        cluster.positions_of_any(ids, |id| self.is_share(id), require_stable).await
     }
 
     /// Notes the source's groups, and returns those to copy. A list lacks the groups whose coordinator is

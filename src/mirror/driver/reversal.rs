@@ -4,7 +4,7 @@
 //! 2. The client is told the *tail* of each other one: the records that only this cluster has. It saves them.
 //! 3. It asks for their truncation. Groups are moved back first, so that none skips the records that take their place.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -31,6 +31,9 @@ use ottla_types::{
 const PARTITIONS_AT_ONCE: usize = 16;
 const PAUSE: Duration = Duration::from_millis(100);
 
+/// For each partition, the ids of the producers whose commit lacks its marker.
+type Committing = BTreeMap<TopicPartition, Vec<i64>>;
+
 /// The topics here that the source has promoted.
 #[derive(Default)]
 pub(super) struct Reversal {
@@ -53,13 +56,14 @@ impl Reversal {
             );
         }
         let status = within("its mirrors", source.cluster.mirror_status()).await?;
-        let originals = within("its mirrors", source.cluster.mirrored_topic_ids()).await?;
+        let described = within("its mirrors", source.cluster.mirrored_topics()).await?;
         let (mut reversal, mut faults) = (Reversal::default(), Vec::new());
         for topic in
             matching.taken.iter().chain(&matching.mirrored).filter_map(|name| image.topic(name))
         {
             let name = &topic.name;
-            let is_ours = originals.get(name).is_none_or(|id| *id == topic.id);
+            let Some(described) = described.get(name) else { continue };
+            let is_ours = [topic.id, TopicId::ZERO].contains(&TopicId(described.source_topic_id));
             let theirs = status
                 .topics
                 .get(name)
@@ -73,6 +77,12 @@ impl Reversal {
             let here = image.mirrors.topics.get(&topic.id);
             let is_from_source =
                 here.is_some_and(|it| Some(&it.source_cluster_id) == listing.cluster_id.as_ref());
+            let source_topic_id = listing.topics.get(name).and_then(|it| it.id);
+            let turn = image.mirrors.turn(topic.id);
+            // The ends do not show it if nothing was written at the source, or nothing of that was copied.
+            let had_last_turn = turn > described.turn
+                && here
+                    .is_some_and(|it| !it.is_read_only() && it.source_topic_id == source_topic_id);
             for index in topic.partitions.keys() {
                 let Some(partition) = theirs.partitions.get(index) else {
                     faults.push(format!(
@@ -82,7 +92,8 @@ impl Reversal {
                 };
                 // A partition that was added after the promotion has none.
                 let end = partition.mirrored_end.unwrap_or(Offset::ZERO);
-                if is_from_source && image.mirrors.mirrored_end(topic.id, *index) > Some(end) {
+                let ends_later = image.mirrors.mirrored_end(topic.id, *index) > Some(end);
+                if is_from_source && (had_last_turn || ends_later) {
                     faults.push(format!(
                         "{name} was promoted here after it was at the source: reverse it there"
                     ));
@@ -92,8 +103,8 @@ impl Reversal {
                     .mirrored
                     .insert(TopicPartition::new(name.clone(), index.0), partition.log_start..end);
             }
-            let source_topic_id = listing.topics.get(name).and_then(|it| it.id);
-            reversal.topics.push(ReversedTopic { topic_id: topic.id, source_topic_id });
+            let turn = turn.max(described.turn).saturating_add(1);
+            reversal.topics.push(ReversedTopic { topic_id: topic.id, turn, source_topic_id });
         }
         if reversal.topics.is_empty() {
             faults.push("the source has promoted no topic of this cluster that matches; --from names the cluster that has \
@@ -128,8 +139,9 @@ impl MirrorDriver {
         are_final: bool,
     ) -> Result<Vec<DivergentTail>, String> {
         let own = self.own_cluster()?;
-        let logs = match are_final {
-            true => self.settled_logs(reversal).await?,
+        let (logs, committing) = match are_final {
+            // In this order: once the logs take no more records, no transaction can begin in them.
+            true => (self.settled_logs(reversal).await?, self.end_transactions(reversal).await?),
             false => {
                 let image = self.metadata.image();
                 let names = reversal
@@ -147,13 +159,14 @@ impl MirrorDriver {
                 let both = ends.into_iter().filter_map(|(name, end)| {
                     Some((name.clone(), (LeaderEpoch::NONE, *starts.get(&name)?..end)))
                 });
-                both.collect()
+                (both.collect(), Committing::new())
             }
         };
         let image = self.metadata.image();
         let tails = Vec::from_iter(logs.iter().filter_map(|(name, (leader_epoch, ours))| {
             let (topic, theirs) = (image.topic(&name.topic)?, reversal.mirrored.get(name)?);
             let logs = Logs { here: &own, source: &source.cluster, name };
+            let committing = committing.get(name).cloned().unwrap_or_default();
             Some(async move {
                 let shared = ours.start.max(theirs.start)..ours.end.min(theirs.end);
                 if ours.start > theirs.end.max(theirs.start) {
@@ -192,6 +205,7 @@ impl MirrorDriver {
                             first_offset: first.max(ours.start).0,
                         })
                         .collect(),
+                    committing,
                 })
             })
         }));
@@ -199,23 +213,42 @@ impl MirrorDriver {
         tails.map_err(|failure| format!("the logs cannot be compared: {failure}"))
     }
 
-    /// A producer must not hear that records are committed which are about to be truncated.
-    pub(super) async fn abort_transactions(&self, reversal: &Reversal) -> Result<(), String> {
-        let own = self.own_cluster()?;
-        let aborted = async {
-            for listed in own.list_transactions(&[], None, None).await? {
+    /// Aborts the open transactions: a producer must not hear that records are committed which are about to be truncated.
+    /// Waits for the commits that are under way, or returns them if a read-only partition holds them up.
+    pub(super) async fn end_transactions(&self, reversal: &Reversal) -> Result<Committing, String> {
+        let (own, image) = (self.own_cluster()?, self.metadata.image());
+        let is_writable = |it: &TopicPartition| {
+            image.topic(&it.topic).is_some_and(|topic| !image.mirrors.is_read_only(topic.id))
+        };
+        let ended = async {
+            let mut committing = Committing::new();
+            let list = || {
+                own.list_from_all_coordinators(
+                    KeyType::Transaction,
+                    own.list_transactions(&[], None, None),
+                )
+            };
+            for listed in own.retry("the transactions", list).await?.entries {
                 if !matches!(&*listed.state, "Ongoing" | "PrepareCommit") {
                     continue;
                 }
-                let partitions = own.describe_transaction(&listed.id).await?.partitions;
-                if partitions.iter().any(|it| reversal.mirrored.contains_key(it)) {
-                    // This waits for a commit that is under way.
+                let mut described = own.describe_transaction(&listed.id).await?;
+                described.partitions.retain(|it| reversal.mirrored.contains_key(it));
+                if described.state == "PrepareCommit"
+                    && !described.partitions.iter().any(is_writable)
+                {
+                    for name in described.partitions {
+                        committing.entry(name).or_default().push(described.producer.id.0);
+                    }
+                } else if !described.partitions.is_empty() {
                     own.terminate_transaction(&listed.id).await?;
                 }
             }
-            Ok::<_, ClientFailure>(())
+            Ok::<_, ClientFailure>(committing)
         };
-        aborted.await.map_err(|it| format!("the open transactions here cannot be aborted: {it}"))
+        ended.await.map_err(|it| {
+            format!("the open transactions here cannot be ended: {it}; run the command again")
+        })
     }
 
     /// Waits until the leader of each halted partition has committed all its records.
@@ -338,40 +371,28 @@ async fn move_groups_back(
     let attempt = || async {
         let listed =
             own.list_from_all_coordinators(KeyType::Group, own.list_all_groups()).await?.entries;
-        for is_share in [false, true] {
-            let ids = BTreeSet::from_iter(
-                listed.iter().filter(|it| it.is_share() == is_share).map(|it| it.group_id.clone()),
-            );
-            let found = if is_share {
-                own.share_positions_of(&ids).await?
-            } else {
-                own.positions_of(&ids, false).await?
-            };
-            let mut due: BTreeMap<String, Positions> = BTreeMap::new();
-            for (id, positions) in found {
-                for (name, position) in positions? {
-                    let Some(&cut) = cuts.get(&name) else { continue };
-                    let position = position?;
-                    if is_share || position.offset > cut {
-                        let position = Position { offset: position.offset.min(cut), ..position };
-                        due.entry(id.clone()).or_default().insert(name, position);
-                    }
+        let kinds = BTreeMap::from_iter(listed.iter().map(|it| (&*it.group_id, it.is_share())));
+        let is_share = |id: &str| kinds.get(id) == Some(&true);
+        let ids = listed.iter().map(|it| it.group_id.clone()).collect();
+        let mut due: BTreeMap<String, Positions> = BTreeMap::new();
+        for (id, positions) in own.positions_of_any(ids, is_share, false).await? {
+            for (name, position) in positions? {
+                let Some(&cut) = cuts.get(&name) else { continue };
+                let position = position?;
+                if is_share(&id) || position.offset > cut {
+                    let position = Position { offset: position.offset.min(cut), ..position };
+                    due.entry(id.clone()).or_default().insert(name, position);
                 }
             }
-            let set = if is_share {
-                own.reset_share_positions(&due).await?
-            } else {
-                own.commit_mirrored(&due, version).await?
-            };
-            for (id, outcomes) in set {
-                outcomes?.into_values().try_for_each(|it| it).map_err(|failure| match failure.code() {
-                    Some(ErrorCode::NonEmptyGroup) => ClientFailure::Group(format!(
-                        "group {id} has members here, and may have read records that are to be truncated: stop \
-                         them, and run the command again"
-                    )),
-                    _ => failure,
-                })?;
-            }
+        }
+        for (id, outcomes) in own.set_positions_of_any(due, is_share, version).await? {
+            outcomes?.into_values().try_for_each(|it| it).map_err(|failure| match failure.code() {
+                Some(ErrorCode::NonEmptyGroup) => ClientFailure::Group(format!(
+                    "group {id} has members here, and may have read records that are to be truncated: stop \
+                     them, and run the command again"
+                )),
+                _ => failure,
+            })?;
         }
         Ok(())
     };

@@ -80,7 +80,7 @@ impl MirrorDriver {
             // What cannot be reversed is refused while it is still writable.
             response.tails = self.tails(&source, reversal, false).await.map_err(invalid)?;
             if !request.validate_only {
-                self.abort_transactions(reversal).await.map_err(invalid)?;
+                self.end_transactions(reversal).await.map_err(invalid)?;
             }
         }
         let (connection, last) =
@@ -110,8 +110,6 @@ impl MirrorDriver {
             self.link.await_image(DECISION_WAIT, is_there).await;
         }
         if let Some(reversal) = reversal.filter(|_| !validate_only) {
-            // A producer may have begun another just before.
-            self.abort_transactions(&reversal).await.map_err(invalid)?;
             response.tails = self.tails(&source, &reversal, true).await.map_err(invalid)?;
         }
         Ok(response)

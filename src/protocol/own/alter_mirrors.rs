@@ -67,6 +67,8 @@ message! {
         end_offset: i64 [0..];
         /// The transactions that are open at the common offset, and that the source has aborted.
         aborted: Vec<AbortedAtSource> [0..];
+        /// The producers whose open transactions are committed. The partition became read-only before their markers.
+        committing: Vec<i64> [0..];
     }
 
     /// A transaction that may be committed here.

@@ -73,6 +73,8 @@ message! {
         partitions: Vec<DescribedMirroredPartition> [0..];
         /// Zero if the source does not tell, or the broker runs 0.3.0.
         source_topic_id: Uuid [0.., tag 0];
+        /// How often the topic had changed its direction when it was last reversed in this cluster.
+        turn: i32 [0.., tag 1];
     }
 
     /// A partition on its leader. -1 stands for what is not known.

@@ -154,6 +154,7 @@ impl Partition {
         {
             let mut standing = self.role.write();
             (standing.phase, standing.truncation) = (phase, truncation);
+            standing.is_reversed = truncations.is_some();
         }
         self.waiters.wake_all();
     }

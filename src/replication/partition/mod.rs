@@ -124,7 +124,9 @@ struct Standing {
     leader: Option<NodeId>,
     role: Role,
     phase: Phase,
-    /// The records that the replica gives up, since its topic was reversed.
+    /// True if the topic was this cluster's own before it was mirrored (rule `reversal`).
+    is_reversed: bool,
+    /// The records that the replica gives up then.
     truncation: Option<ottla_metadata::Truncation>,
 }
 
@@ -217,6 +219,7 @@ impl Partition {
                 leader: None,
                 role: Role::Waiting,
                 phase: Phase::Writable,
+                is_reversed: false,
                 truncation: None,
             }),
             changing: tokio::sync::Mutex::new(()),

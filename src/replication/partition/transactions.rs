@@ -26,19 +26,24 @@ impl Partition {
         Ok(self.log().begin_verification(producer.id, producer.epoch))
     }
 
-    /// Writes the marker that ends a producer's transaction, with acks=all. A read-only partition has no record of the
-    /// transaction, and needs no marker.
+    /// Writes the marker that ends a producer's transaction, with acks=all. A read-only partition takes none.
     ///
     /// # Errors
     /// As [`Partition::produce`]; INVALID_PRODUCER_EPOCH or TRANSACTION_COORDINATOR_FENCED if the
-    /// marker comes too late.
+    /// marker comes too late. CONCURRENT_TRANSACTIONS while a reversal has yet to save the records that it commits.
     pub fn end_transaction(
         self: &Arc<Self>,
         end: &TransactionEnd,
         now: TimestampMs,
     ) -> Result<Produced, ProduceError> {
         if self.is_read_only() {
-            return Ok(self.nothing_produced(self.leading_epoch()?));
+            let leader_epoch = self.leading_epoch()?;
+            let is_open = || self.open_transactions().iter().any(|(id, _)| *id == end.producer.id);
+            if end.marker.committed && self.role.read().is_reversed && is_open() {
+                // Only the coordinator knows that these records are committed, and only while it waits (rule `reversal`).
+                return Err(ErrorCode::ConcurrentTransactions.into());
+            }
+            return Ok(self.nothing_produced(leader_epoch));
         }
         let batch = end.batch(now).map_err(|error| {
             tracing::error!(%error, ?end, "a transaction's marker cannot be encoded");

@@ -66,6 +66,9 @@ impl Registry {
                 let id = integer(&value, "highestId")
                     .ok_or_else(|| Invalid("the record has no `highestId`".to_owned()))?;
                 self.note_id(&context, id);
+                if let Some(occasion) = value.get("after").and_then(Document::as_str) {
+                    self.last_gap = Some(occasion.into());
+                }
             }
             Key::Noop => {}
         }

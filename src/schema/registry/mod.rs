@@ -8,7 +8,7 @@
 //! - [`metadata`], [`rules`]: a schema's metadata and rule sets; [`fingerprint`]: its GUID
 //! - [`scope`]: which configuration and mode hold for a subject
 //! - [`terms`]: how clients ask; [`error`]: the errors, with their codes
-//! - [`record`], [`versions`], [`apply`]: the state and its stored form
+//! - [`record`], [`versions`], [`apply`]: the state and its stored form; [`gap`]: ids that are skipped
 //! - [`decide`]: one file for each kind of change
 //! - [`draft`]: a new schema; [`references`]: what it needs; [`compatibility`]: whether it fits
 //! - [`read`]: the questions of the API
@@ -23,6 +23,7 @@ mod decide;
 mod draft;
 mod error;
 mod fingerprint;
+mod gap;
 mod level;
 mod metadata;
 mod mode;
@@ -67,6 +68,8 @@ pub struct Registry {
     versions: Versions,
     /// By context, the highest id that was ever given there.
     highest_ids: OrdMap<Arc<str>, i32>,
+    /// The occasion of the last gap in the ids.
+    last_gap: Option<Arc<str>>,
     /// All contexts but the default one.
     contexts: OrdSet<Arc<str>>,
     /// By subject or context; the one without holds for all.

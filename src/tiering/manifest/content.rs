@@ -166,10 +166,8 @@ async fn groups(
     for is_share in [false, true] {
         let ids = listed.iter().filter(|it| it.is_share() == is_share);
         let ids = BTreeSet::from_iter(ids.map(|it| it.group_id.clone()));
-        let mut found = match is_share {
-            true => cluster.share_positions_of(&ids).await.unwrap_or_default(),
-            false => cluster.positions_of(&ids, false).await.unwrap_or_default(),
-        };
+        let found = cluster.positions_of_any(ids.clone(), |_| is_share, false);
+        let mut found = found.await.unwrap_or_default();
         for id in ids {
             match found.remove(&id).and_then(|it| offsets(image, it.ok()?)) {
                 None => silent.push(id),

@@ -20,7 +20,7 @@ use ottla_protocol::own::restore_cluster::{ClampedOffset, RestoredLog};
 use ottla_remote_store::{Owner, Owners};
 use ottla_topic_config::TopicConfig;
 use ottla_types::remote::ObjectKey;
-use ottla_types::text::{count, first_of};
+use ottla_types::text::{count, first_of, printable};
 use ottla_types::{LeaderEpoch, Offset, PartitionId, TopicId, TopicIdPartition, TopicPartition};
 
 /// The lost cluster may have had more elections than its manifest and its objects show, and may yet have more.
@@ -108,7 +108,7 @@ impl Restore<'_> {
         self.check(&plan).await.map(|()| plan)
     }
 
-    /// Fails if this cluster cannot take the topics, the schemas or the ACLs.
+    /// Fails if this cluster cannot take the topics, the schemas, the groups or the ACLs.
     async fn check(&self, plan: &Plan) -> Result<(), String> {
         let image = self.context.parts.replicas.image();
         let mut steps: Vec<Vec<NewTopic>> = vec![Vec::new()];
@@ -134,6 +134,22 @@ impl Restore<'_> {
                 return Err("this cluster is not empty: it has schemas, whose ids the restored records would \
                             take for their own. Restore into a new cluster"
                     .to_owned());
+            }
+        }
+        if image.restored.state.is_none() {
+            let listed = async { self.context.parts.client.cluster()?.list_all_groups().await };
+            let listed = listed.await.map_err(|it| it.to_string())?;
+            let is_restored =
+                |id| plan.groups.values().any(|groups| groups.contains_key::<str>(id));
+            let busy = Vec::from_iter(
+                listed.iter().filter(|it| it.state != "Empty" && is_restored(&it.group_id)),
+            );
+            if !busy.is_empty() {
+                return Err(format!(
+                    "this cluster is not empty: the groups {} have members, which would begin without their \
+                     offsets. Stop them until the restore is done",
+                    first_of(busy.iter().map(|it| printable(&it.group_id)), NAMED)
+                ));
             }
         }
         match image.broker_without_authorizer() {

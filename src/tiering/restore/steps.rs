@@ -118,14 +118,8 @@ impl Restore<'_> {
             } else if parts.clock.monotonic() >= deadline {
                 return Err(format!("the offsets of groups cannot be set: {reason}"));
             }
-            let outcomes = match is_share {
-                true => cluster.reset_share_positions(&due).await,
-                false => {
-                    cluster
-                        .commit_mirrored(&due, image.version().try_into().unwrap_or(i64::MAX))
-                        .await
-                }
-            };
+            let version = image.version().try_into().unwrap_or(i64::MAX);
+            let outcomes = cluster.set_positions_of_any(due.clone(), |_| is_share, version).await;
             let outcomes = outcomes.inspect_err(|it| reason = it.to_string()).unwrap_or_default();
             for (id, outcome) in outcomes {
                 let outcome = outcome.and_then(|it| it.into_values().try_for_each(|it| it));

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_storage::Operation;
 use ottla_types::Random;
 use ottla_types::random::SeededRandom;
 use parking_lot::Mutex;
@@ -15,6 +16,8 @@ use crate::world::network::Power;
 
 /// A doomed node makes at most so many more calls to its disk.
 const MOST_CALLS: u64 = 150;
+/// A command has fewer steps than this. A step is a millisecond in which a node of its cluster writes to its disk.
+pub const MOST_STEPS: u64 = 200;
 
 /// What the operator wants.
 #[derive(Debug, Default)]
@@ -23,6 +26,8 @@ pub struct Orders {
     pub down: BTreeSet<String>,
     /// The letters of the clusters whose nodes crash.
     pub crashing: BTreeSet<char>,
+    /// The cluster whose nodes die together, and the number of steps that it has left.
+    pub countdown: Option<(char, u64)>,
 }
 
 pub struct Crashes {
@@ -34,6 +39,8 @@ pub struct Crashes {
     dead: BTreeMap<String, Duration>,
     /// For each cluster, the time at which the next node is doomed.
     next: BTreeMap<char, Duration>,
+    /// The writes of the cluster that is counted down, at its last step.
+    writes: u64,
 }
 
 impl Crashes {
@@ -43,14 +50,28 @@ impl Crashes {
         recorder: &Arc<Recorder>,
     ) -> Self {
         let (dead, next, recorder) = (BTreeMap::new(), BTreeMap::new(), Arc::clone(recorder));
-        Crashes { orders: Arc::default(), machines, random, recorder, dead, next }
+        Crashes { orders: Arc::default(), machines, random, recorder, dead, next, writes: 0 }
+    }
+
+    /// Returns the letter of the cluster that has just made its last step.
+    fn count_down(&mut self) -> Option<char> {
+        let countdown = &mut self.orders.lock().countdown;
+        let (letter, left) = (*countdown)?;
+        let machines = self.machines.iter().filter(|it| it.name.starts_with(letter));
+        let writes = machines.map(|it| it.disk().count(Operation::Write)).sum();
+        if std::mem::replace(&mut self.writes, writes) != writes {
+            *countdown = left.checked_sub(1).map(|left| (letter, left));
+        }
+        countdown.is_none().then_some(letter)
     }
 
     pub fn act(&mut self, sim: &mut Sim<'_>, now: Duration) {
+        let stopped = self.count_down();
         let (orders, random) = (self.orders.lock(), &self.random as &dyn Random);
         for machine in &self.machines {
             let name = machine.name.as_str();
-            let is_ordered = orders.down.contains(name);
+            let is_ordered =
+                orders.down.contains(name) || stopped.is_some_and(|it| name.starts_with(it));
             match self.dead.get(name) {
                 Some(due) if *due <= now && !is_ordered => {
                     self.dead.remove(name);

@@ -1,6 +1,7 @@
 //! A primary is cut off from its standby, goes on for a while, and dies. The standby takes over, and hands back.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use ottla_client::mirrors::{MirrorStart, Promotion, PromotionProgress};
 use ottla_client::{ClientFailure, Cluster};
@@ -8,7 +9,10 @@ use serde_json::Value;
 
 use super::site::{Site, committed_in, end_of, expect_same, not_yet};
 
-pub async fn run([mut primary, mut standby]: [Site; 2]) -> Result<(), String> {
+/// Begins the values of a producer that writes to the former primary while it is reversed.
+const STRAY: &str = "stray";
+
+pub async fn run([mut primary, mut standby]: [Site; 2], step: Option<u64>) -> Result<(), String> {
     primary.create(&[("internal.segment.bytes", "1200")]).await?;
     primary.set_crashing(true);
     standby.set_crashing(true);
@@ -32,21 +36,23 @@ pub async fn run([mut primary, mut standby]: [Site; 2]) -> Result<(), String> {
 
     promote(&standby, true).await?;
     standby.await_offset(|it| it == before).await?;
-    standby.work(usize::try_from(standby.random.below(20)).unwrap()).await?;
+    standby.work(usize::try_from(standby.random.below(20).saturating_sub(4)).unwrap()).await?;
     let log = standby.log().await?;
     standby.commit(end_of(&log)).await?;
-    standby
-        .until("stop", async |cluster| match cluster.mirror_sources().await?.first() {
-            Some(source) => cluster.stop_mirror(Some(source)).await.map(drop),
-            None => Ok(()),
-        })
-        .await?;
+    stop(&standby).await?;
 
     primary.mend();
     primary.set_down(false);
     primary.forget_acknowledged();
     let (start, mut saved) = (mirror_of(&standby), Vec::new());
-    primary.until("reverse", async |cluster| reverse(cluster, &start, &mut saved).await).await?;
+    primary.log().await?;
+    let (mut stray, mut promised) = (primary.with_prefix(STRAY), BTreeSet::new());
+    let reversal = async |cluster: &Cluster| reverse(cluster, &start, &mut saved).await;
+    tokio::select! {
+        biased;
+        reversed = primary.until_despite_crash(("reverse", step), reversal) => reversed?,
+        () = keep_committing(&mut stray, &mut promised) => {}
+    }
     let mut kept = BTreeSet::from_iter(committed_in(&log).into_values());
     for line in String::from_utf8_lossy(&saved).lines() {
         let record: Value = serde_json::from_str(line).map_err(|it| it.to_string())?;
@@ -55,17 +61,48 @@ pub async fn run([mut primary, mut standby]: [Site; 2]) -> Result<(), String> {
             kept.insert(record["value"]["text"].as_str().unwrap_or_default().to_owned());
         }
     }
+    kept.retain(|it| !it.starts_with(STRAY) || promised.contains(it));
     let written = committed_in(&lost).into_values().chain(committed_in(&log).into_values());
-    expect_same("what is kept or saved", &kept, &written.collect())?;
+    expect_same("what is kept or saved", &kept, &written.chain(promised).collect())?;
 
     primary.await_offset(|it| it == end_of(&log)).await?;
     promote(&primary, false).await?;
     expect_same("the former primary", &committed_in(&primary.log().await?), &committed_in(&log))?;
+    stop(&primary).await?;
     primary.work(10).await?;
+    let repeated = async |cluster: &Cluster| match cluster.reverse_mirror(&start, true).await {
+        Err(refusal) if refusal.to_string().contains("reverse it there") => Ok("refused"),
+        outcome => outcome.map(|_| "accepted"),
+    };
+    expect_same(
+        "a reversal of the new primary",
+        &primary.until("repeat", repeated).await?,
+        &"refused",
+    )?;
     standby.set_down(true);
     let mut later = committed_in(&primary.check_replicas().await?);
     later.retain(|offset, _| *offset < end_of(&log));
     expect_same("the former primary, later", &later, &committed_in(&log))
+}
+
+/// A producer that nobody has stopped. Notes the values that it is told are committed.
+async fn keep_committing(site: &mut Site, promised: &mut BTreeSet<String>) {
+    loop {
+        let open = site.begin().await;
+        tokio::time::sleep(Duration::from_millis(1 + site.random.below(60))).await;
+        if let Some(open) = open {
+            let value = open.value.clone();
+            promised.extend(site.end(open, true).await.then_some(value));
+        }
+    }
+}
+
+async fn stop(site: &Site) -> Result<(), String> {
+    site.until("stop", async |cluster| match cluster.mirror_sources().await?.first() {
+        Some(source) => cluster.stop_mirror(Some(source)).await.map(drop),
+        None => Ok(()),
+    })
+    .await
 }
 
 fn mirror_of(source: &Site) -> MirrorStart {

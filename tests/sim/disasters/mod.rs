@@ -1,4 +1,5 @@
-//! Drills with two clusters, one of which is lost. Meanwhile nodes of both die at random calls to their disks.
+//! Drills with two clusters, one of which is lost. Meanwhile nodes of both die at random calls to their disks. In every
+//! other run, all nodes die together at one step of the restore or the reversal.
 //!
 //! - [`restore`]: the second cluster is restored from the first one's objects
 //! - [`failback`]: the second cluster is a standby; it takes over, and hands back
@@ -11,21 +12,20 @@ mod restore;
 mod site;
 
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
 
 use ottla_remote_store::MemoryStore;
 use ottla_types::random::{SeededRandom, mix};
 
 use crate::checker::report::Report;
 use crate::options::Options;
-use crate::run::LATENCY;
+use crate::run::simulation;
 use crate::trace::Trace;
 use crate::workload::recorder::Recorder;
 use crate::world::machine::Machine;
 use crate::world::network::Links;
 use crate::world::node;
 use crate::{panics, stalls};
-use crashes::Crashes;
+use crashes::{Crashes, MOST_STEPS};
 use site::Site;
 
 /// The letters that begin the names of the two clusters' machines.
@@ -34,6 +34,7 @@ const NODES: i32 = 3;
 /// The operator's machine.
 const OPERATOR: &str = "operator";
 
+const QUEUES: &str = "share.coordinator.state.topic.num.partitions=2\n";
 const TIERING: &str = "ottla.remote.storage.url=s3://simulated/tiers\nottla.remote.manifest.interval.ms=300\n\
     remote.log.manager.task.interval.ms=50\nremote.log.manager.task.retry.backoff.max.ms=200\n\
     remote.log.manager.task.retry.backoff.ms=20\nrlmm.config.remote.log.metadata.topic.num.partitions=2\n\
@@ -58,17 +59,14 @@ impl Drill {
         trace: &Arc<Trace>,
         recorder: &Arc<Recorder>,
     ) -> Result<Report, String> {
-        let mut sim = turmoil::Builder::new()
-            .rng_seed(mix(seed))
-            .epoch(UNIX_EPOCH)
-            .simulation_duration(Duration::from_secs(3_600))
-            .min_message_latency(Duration::ZERO)
-            .max_message_latency(LATENCY)
-            .tcp_capacity(1_024)
-            .enable_random_order()
-            .build();
+        // Consecutive seeds then play one history, each with the crash a step later.
+        let (seed, step) = match std::env::var_os("OTTLA_SIM_EVERY_STEP") {
+            Some(_) => (seed / MOST_STEPS, Some(seed % MOST_STEPS)),
+            None => (seed, seed.is_multiple_of(2).then(|| mix(seed) % MOST_STEPS)),
+        };
+        let mut sim = simulation(seed);
         let (links, store) = (Arc::<Links>::default(), Arc::new(MemoryStore::new(seed)));
-        let more = if self == Drill::Restore { TIERING } else { "" };
+        let more = format!("{QUEUES}{}", if self == Drill::Restore { TIERING } else { "" });
         let mut machines = Vec::new();
         for id in 1..=NODES {
             let first = Machine::new(id, (mix(seed), None), &links, trace);
@@ -76,7 +74,7 @@ impl Drill {
             for (letter, machine) in LETTERS.into_iter().zip([first, second]) {
                 machine.connect_to(Arc::<MemoryStore>::clone(&store));
                 let (on, properties) =
-                    (Arc::clone(&machine), node::properties(letter, id, NODES, more));
+                    (Arc::clone(&machine), node::properties(letter, id, NODES, &more));
                 sim.host(machine.name.as_str(), move || {
                     node::run(Arc::clone(&on), properties.clone())
                 });
@@ -87,8 +85,8 @@ impl Drill {
         let sites = LETTERS.map(|it| Site::new(it, seed, &links, trace, recorder, &crashes.orders));
         sim.client(OPERATOR, async move {
             Ok(match self {
-                Drill::Restore => restore::run(sites, &store).await,
-                Drill::Failback => failback::run(sites).await,
+                Drill::Restore => restore::run(sites, &store, step).await,
+                Drill::Failback => failback::run(sites, step).await,
             }?)
         });
         loop {

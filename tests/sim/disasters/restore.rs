@@ -16,7 +16,11 @@ const TIERED: [(&str, &str); 3] = [
     ("local.retention.ms", "400"),
 ];
 
-pub async fn run([mut lost, mut new]: [Site; 2], store: &MemoryStore) -> Result<(), String> {
+pub async fn run(
+    [mut lost, mut new]: [Site; 2],
+    store: &MemoryStore,
+    step: Option<u64>,
+) -> Result<(), String> {
     new.set_down(true);
     lost.create(&TIERED).await?;
     lost.set_crashing(true);
@@ -44,10 +48,9 @@ pub async fn run([mut lost, mut new]: [Site; 2], store: &MemoryStore) -> Result<
 
     new.set_down(false);
     new.until("start", async |cluster| cluster.live_brokers().await).await?;
-    new.set_crashing(true);
     let request =
         RestoreClusterRequest { url: "s3://simulated/tiers".into(), ..Default::default() };
-    new.until("restore", async |cluster| {
+    new.until_despite_crash(("restore", step), async |cluster| {
         let response = cluster.restore(&request).await?;
         if response.partitions.iter().any(|it| it.aborted > 0) {
             new.recorder.count("aborts by a restore");

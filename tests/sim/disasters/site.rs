@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use ottla_client::admin::NewTopic;
 use ottla_client::groups::offsets::Committed;
+use ottla_client::groups::positions::Position;
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::options::ConsumerOptions;
 use ottla_client::{ClientFailure, Cluster, ClusterOptions};
@@ -30,6 +31,8 @@ use crate::world::clock::{EPOCH_MS, SimClock};
 use crate::world::network::{Links, SimNetwork};
 
 const GROUP: &str = "readers";
+/// A share group.
+const QUEUE: &str = "workers";
 /// The time after which a step of a drill has failed.
 const PATIENCE: Duration = Duration::from_secs(120);
 /// The longest time for one attempt. A forced promotion first waits for its source.
@@ -40,6 +43,8 @@ pub type Records = BTreeMap<Offset, String>;
 
 pub struct Site {
     letter: char,
+    /// Begins its producers' values and transactional ids.
+    prefix: String,
     pub random: Arc<dyn Random>,
     pub recorder: Arc<Recorder>,
     links: Arc<Links>,
@@ -52,7 +57,10 @@ pub struct Site {
 }
 
 /// A transaction that has written to the partition.
-pub struct Open(EndTxnRequest);
+pub struct Open {
+    end: EndTxnRequest,
+    pub value: String,
+}
 
 pub fn partition() -> TopicPartition {
     TopicPartition::new(TOPIC, 0)
@@ -106,6 +114,7 @@ impl Site {
         let network = SimNetwork::new(OPERATOR, links);
         Site {
             letter,
+            prefix: letter.to_string(),
             client: Client::new(OPERATOR, NODES, network, Arc::clone(&random)).of_cluster(letter),
             random,
             recorder: Arc::clone(recorder),
@@ -115,6 +124,13 @@ impl Site {
             written: 0,
             acknowledged: Records::new(),
         }
+    }
+
+    /// The same cluster, for other producers.
+    pub fn with_prefix(&self, prefix: &str) -> Site {
+        let (seed, links) = (self.random.below(u64::MAX), &self.links);
+        let site = Site::new(self.letter, seed, links, &self.trace, &self.recorder, &self.orders);
+        Site { prefix: prefix.to_owned(), ..site }
     }
 
     fn machines(&self) -> Vec<String> {
@@ -186,6 +202,23 @@ impl Site {
         }
     }
 
+    /// As [`Site::until`]. All nodes die together after that step of the command; without one, single nodes at random.
+    pub async fn until_despite_crash<T>(
+        &self,
+        (what, step): (&str, Option<u64>),
+        attempt: impl AsyncFnMut(&Cluster) -> Result<T, ClientFailure>,
+    ) -> Result<T, String> {
+        self.set_crashing(step.is_none());
+        self.orders.lock().countdown = step.map(|it| (self.letter, it));
+        let outcome = self.until(what, attempt).await;
+        let was_spared = self.orders.lock().countdown.take().is_some();
+        if step.is_some() && !was_spared {
+            self.recorder.count("crashes of all nodes");
+        }
+        self.set_crashing(true);
+        outcome
+    }
+
     pub async fn create(&self, configs: &[(&str, &str)]) -> Result<(), String> {
         let topic = NewTopic {
             name: TOPIC.to_owned(),
@@ -222,7 +255,7 @@ impl Site {
     }
 
     pub async fn begin(&mut self) -> Option<Open> {
-        let id = format!("{}-{}", self.letter, self.random.below(3));
+        let id = format!("{}-{}", self.prefix, self.random.below(3));
         let request = InitProducerIdRequest {
             transactional_id: Some(id.as_str().into()),
             transaction_timeout_ms: 5_000,
@@ -232,27 +265,28 @@ impl Site {
         let given = self.client.ask(&coordinator, &request).await.ok();
         let given = given.filter(|it| it.error_code == 0)?;
         let producer = ProducerIdAndEpoch::new(given.producer_id, given.producer_epoch);
-        self.send(Some((&id, producer))).await?;
-        Some(Open(EndTxnRequest {
+        let (_, value) = self.send(Some((&id, producer))).await?;
+        let end = EndTxnRequest {
             transactional_id: id.as_str().into(),
             producer_id: given.producer_id,
             producer_epoch: given.producer_epoch,
             committed: false,
-        }))
+        };
+        Some(Open { end, value })
     }
 
-    /// The log shows what came of it.
-    pub async fn end(&mut self, Open(request): Open, committed: bool) {
-        let coordinator = self.client.coordinator(TRANSACTION, &request.transactional_id).await;
-        if let Some(coordinator) = coordinator {
-            _ = self.client.ask(&coordinator, &EndTxnRequest { committed, ..request }).await;
-        }
+    /// True if the coordinator has agreed. Otherwise only the log shows what came of it.
+    pub async fn end(&mut self, Open { end, .. }: Open, committed: bool) -> bool {
+        let coordinator = self.client.coordinator(TRANSACTION, &end.transactional_id).await;
+        let Some(coordinator) = coordinator else { return false };
+        let response = self.client.ask(&coordinator, &EndTxnRequest { committed, ..end }).await;
+        response.is_ok_and(|it| it.error_code == 0)
     }
 
     async fn send(&mut self, by: Option<(&str, ProducerIdAndEpoch)>) -> Option<(Offset, String)> {
         let (topic_id, leader) = self.client.leader(TOPIC, 0).await?;
         self.written += 1;
-        let value = format!("{}{}", self.letter, self.written);
+        let value = format!("{}{}", self.prefix, self.written);
         let mut builder = BatchBuilder::new(Offset::ZERO);
         if let Some((_, producer)) = by {
             builder = builder.producer(producer.id, producer.epoch, 0).transactional();
@@ -334,18 +368,34 @@ impl Site {
         Ok(log)
     }
 
+    /// Moves the group and the queue there.
     pub async fn commit(&self, offset: Offset) -> Result<(), String> {
         let offsets = [(partition(), Committed { offset, leader_epoch: LeaderEpoch::NONE })].into();
-        self.until("commit", async |cluster| cluster.commit_offsets(GROUP, &offsets).await).await
+        let start = [(partition(), Position { offset, metadata: String::new() })].into();
+        let queue = BTreeMap::from([(QUEUE.to_owned(), start)]);
+        self.until("commit", async |cluster| {
+            for outcome in
+                cluster.set_positions_of_any(queue.clone(), |_| true, 0).await?.into_values()
+            {
+                outcome?.into_values().try_for_each(|it| it)?;
+            }
+            cluster.commit_offsets(GROUP, &offsets).await
+        })
+        .await
     }
 
-    /// Waits until the group has an offset that `is_right`.
+    /// Waits until the group and the queue each have an offset that `is_right`.
     pub async fn await_offset(&self, is_right: impl Fn(Offset) -> bool) -> Result<(), String> {
-        self.until("await the group", async |cluster| {
-            match cluster.committed_offsets(GROUP).await?.get(&partition()) {
-                Some(it) if is_right(it.offset) => Ok(()),
-                other => not_yet(format!("it is at {other:?}")),
-            }
+        self.until("await the groups", async |cluster| {
+            let ids = [GROUP, QUEUE].map(str::to_owned);
+            let mut found =
+                cluster.positions_of_any(ids.clone().into(), |id| id == QUEUE, false).await?;
+            ids.iter().try_for_each(|id| {
+                match found.remove(id).transpose()?.and_then(|mut it| it.remove(&partition())) {
+                    Some(Ok(it)) if is_right(it.offset) => Ok(()),
+                    other => not_yet(format!("{id} is at {other:?}")),
+                }
+            })
         })
         .await
     }

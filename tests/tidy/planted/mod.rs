@@ -10,7 +10,7 @@
 //! - [`access`]: access rules; [`reassigning`]: reassignments
 //! - [`takeover`]: Kafka's directories, and the way back; [`mirroring`]: a move from a running cluster
 //! - [`queues`]: share groups; [`sleepers`]: their delays, back-off and order of keys
-//! - [`tiering`]: tiered storage; [`streams`]: streams groups
+//! - [`tiering`]: tiered storage; [`streams`]: streams groups; [`disasters`]: restores and reversals
 //! - [`plant`]: a copy of this package in which all of them can be chosen
 //!
 //! `scripts/planted.sh` makes the copy, and reports how many seeds it takes to find each bug.
@@ -18,6 +18,7 @@
 mod access;
 mod compacting;
 mod deciding;
+mod disasters;
 mod following;
 mod leading;
 mod logs;
@@ -108,6 +109,10 @@ impl Bug {
             "compacted_topics_keep"
         } else if is_among(compacting::UNCLEAN_BUGS) {
             "compacted_replicas_agree"
+        } else if is_among(disasters::RESTORE_BUGS) {
+            "rule_restore_serves"
+        } else if is_among(disasters::REVERSAL_BUGS) {
+            "rule_reversal_saves"
         } else if is_among(streams::BUGS) {
             "streams_tasks_have"
         } else {
@@ -121,6 +126,8 @@ fn all() -> impl Iterator<Item = &'static Bug> {
         following::BUGS,
         leading::BUGS,
         outages::BUGS,
+        disasters::RESTORE_BUGS,
+        disasters::REVERSAL_BUGS,
         logs::BUGS,
         compacting::BUGS,
         compacting::UNCLEAN_BUGS,

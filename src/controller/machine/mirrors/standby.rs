@@ -53,7 +53,7 @@ pub(super) fn start(
 fn reverse(
     image: &Image,
     source: &str,
-    &ReversedTopic { topic_id, source_topic_id }: &ReversedTopic,
+    &ReversedTopic { topic_id, turn, source_topic_id }: &ReversedTopic,
     draft: &mut Draft,
 ) -> Result<(), ControllerRefusal> {
     let topic = find(image, topic_id)?;
@@ -71,7 +71,7 @@ fn reverse(
     };
     let truncations = image.mirrors.truncations(topic_id).cloned().unwrap_or_default();
     draft.begin_group();
-    push_topic(draft, topic_id, &mirrored, Some(truncations));
+    push_topic(draft, topic_id, &mirrored, Some((turn, truncations)));
     // A leader that acknowledges in the old epoch afterwards has no followers.
     topic.partitions.keys().for_each(|index| raise_epoch(draft, topic, *index));
     Ok(())
@@ -108,7 +108,7 @@ pub(super) fn truncate(
                 &mut draft,
                 topic_id,
                 &mirrored,
-                (!cuts.is_empty()).then(|| truncations.clone()),
+                (!cuts.is_empty()).then(|| (image.mirrors.turn(topic_id), truncations.clone())),
             );
             some.iter().for_each(|(index, _)| raise_epoch(&mut draft, topic, *index));
         }
@@ -120,11 +120,12 @@ fn push_topic(
     draft: &mut Draft,
     topic_id: TopicId,
     mirrored: &MirroredTopic,
-    truncations: Option<Truncations>,
+    reversed: Option<(i32, Truncations)>,
 ) {
     draft.push(MetadataRecord::Mirror(mirrored.to_record(topic_id)));
-    if let Some(truncations) = truncations.map(Arc::new) {
-        draft.push(MetadataRecord::Mirror(MirrorRecord::Reversed { topic_id, truncations }));
+    if let Some((turn, truncations)) = reversed {
+        let truncations = Arc::new(truncations);
+        draft.push(MetadataRecord::Mirror(MirrorRecord::Reversed { topic_id, turn, truncations }));
     }
 }
 

@@ -559,7 +559,7 @@ fn rule_reversal_truncates_only_what_was_saved_from_the_present_leader() {
     world.accepts(AlterMirrors::StartStandby(crate::machine::StartStandby {
         mirror: mirror("new", &["a"]),
         topics: Vec::new(),
-        reversed: vec![crate::machine::ReversedTopic { topic_id, source_topic_id: None }],
+        reversed: vec![crate::machine::ReversedTopic { topic_id, turn: 1, source_topic_id: None }],
         copies_access: false,
         validate_only: false,
     }));

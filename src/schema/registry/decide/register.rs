@@ -9,6 +9,7 @@ use crate::registry::Registry;
 use crate::registry::content::{Content, NewSchema};
 use crate::registry::draft::Draft;
 use crate::registry::error::RegistryError;
+use crate::registry::gap::ALL_CONTEXTS;
 use crate::registry::metadata::VERSION_PROPERTY;
 use crate::registry::mode::Mode;
 use crate::registry::record::{Key, VersionKey, object, text};
@@ -177,7 +178,8 @@ impl Registry {
             }
             return Ok(id);
         }
-        let next = || self.highest_ids.get(context).copied().unwrap_or(0).checked_add(1);
+        let highest = |context| self.highest_ids.get(context).copied().unwrap_or(0);
+        let next = || highest(context).max(highest(ALL_CONTEXTS)).checked_add(1);
         self.versions.id_of(context, content).or_else(next).ok_or_else(|| {
             RegistryError::not_permitted(format!("Context {context} has used up all ids"))
         })

@@ -140,3 +140,23 @@ fn schema_version_serializes_as_the_api_json() {
         assert_eq!(serde_json::from_str::<SchemaVersion>(&text).unwrap(), version);
     }
 }
+
+#[test]
+fn ids_leave_one_gap_for_each_succession_in_all_contexts() {
+    let mut bench = Bench::default();
+    let mut register = |subject: &str, occasion: &str| {
+        bench.log.extend(bench.registry.skip_ids(occasion));
+        bench.change(&format!("register {subject} {}", subject.replace([':', '.'], "")));
+        let mut replayed = super::Registry::default();
+        bench.log.iter().for_each(|record| replayed.apply(record).unwrap());
+        assert_eq!(replayed.skip_ids(occasion), None);
+        replayed.highest_id(Some(subject))
+    };
+    let first = register("orders", "restore");
+    assert!(first > 100_000, "{first}");
+    assert_eq!(register("prices", "restore"), first + 1);
+    assert_eq!(register(":.west:orders", "restore"), first);
+    let later = register("users", "promotion");
+    assert!(later > first + 100_000, "{later}");
+    assert_ne!(later - first - 1, first, "both gaps are equally long");
+}
