@@ -200,6 +200,11 @@ impl Mirrors {
         !self.standbys.is_empty() || self.reversed.keys().any(|id| self.is_read_only(*id))
     }
 
+    /// True if any topic has a turn.
+    pub fn has_reversed(&self) -> bool {
+        !self.reversed.is_empty()
+    }
+
     pub(super) fn forget_standbys(&mut self) {
         (self.standbys, self.reversed) = Default::default();
     }

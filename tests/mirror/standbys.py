@@ -350,6 +350,43 @@ def standby_deleted(folder: Path) -> None:
         wait_until_same(east, west)
 
 
+def standby_compacted(folder: Path) -> None:
+    """East has compacted a value away, because of a record that west never got."""
+    with two_sites(folder, THREE) as (east, west):
+        settings = ("cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0")
+        east.create("state", "--replica-assignment", "1:2:3", *(word for it in settings for word in ("--config", it)))
+
+        def put(site: Site, key: str, value: str) -> None:
+            site.partition("state-0").produce(wire.batch_of(value.encode(), key.encode()))
+
+        def values() -> list[str]:
+            said = east.tool("console-consumer", "--topic", "state", "--partition", 0, "--offset", "earliest", "--timeout-ms", 1500)
+            return re.findall(r"^[a-z]+-\d+$", said, re.MULTILINE)
+
+        def expect_compacted() -> None:
+            put(east, "filler", "filler")
+            expect_equal("the values", values(), ["steady-0", "lost-0"])
+
+        put(east, "changed", "early-0")
+        put(east, "steady", "steady-0")
+        west.follow(east, "--standby", "--topic", "*")
+        wait_until_same(east, west)
+        east.link.cut()
+        put(east, "changed", "lost-0")
+        soon("compaction", expect_compacted)
+        west.take_over("--now")
+        put(west, "new", "west-0")
+        east.reverse(west, "--save-to", folder / "saved")
+        assert "lost-0" in (folder / "saved" / "state.jsonl").read_text()
+        soon("the copy", lambda: expect_equal("the ends", east.ends("state-0"), (0, 3)))
+        east.take_over()
+        east.wait_until_in_sync(PATIENCE_SECONDS)
+        expect_equal("the values", values(), kept := ["early-0", "steady-0", "west-0"])
+        east.nodes[0].stop()
+        east.wait_until_replaced(east.nodes[0])
+        soon("another leader", lambda: expect_equal("the values", values(), kept))
+
+
 def standby_mistakes(folder: Path) -> None:
     """Each refusal says why, and leaves the primary as it was."""
     with two_sites(folder) as (east, west):

@@ -585,6 +585,12 @@ async fn first_schema_id_after(promotion: &Promotion) -> i32 {
     let refusal = register(&here, "long").await.unwrap_err();
     assert!(refusal.code == 42205 && refusal.message.contains("ottla mirror promote"), "{refusal}");
     here.promote(promotion).await;
+    if promotion.is_forced {
+        until("the gap", async || {
+            (here.client.span_of_schemas().await.ok()?.end > end).then_some(())
+        })
+        .await;
+    }
     let Ok(ChangeResponse::Schema(new)) = register(&here, "long").await else { panic!("refused") };
     tokio::join!(biased; here.node.stop(), source.node.stop());
     new.id

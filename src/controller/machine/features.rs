@@ -124,6 +124,9 @@ fn check(situation: &Situation<'_>, update: &FeatureUpdate, now: i16) -> Result<
              from the source's"
                 .to_owned(),
         ),
+        MIRROR_VERSION if *level < STANDBYS_ARE_STORED && situation.image.mirrors.has_reversed() => {
+            Some("which cluster has promoted the reversed topics last".to_owned())
+        }
         _ => None,
     };
     match (kind, lost) {

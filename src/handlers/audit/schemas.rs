@@ -78,5 +78,6 @@ fn described(change: &Change) -> (Activity, &'static str, &str, String) {
             (Delete, "delete the mode of", or_global(subject), none)
         }
         Change::DeleteContext { context } => (Delete, "delete the context", context, none),
+        Change::SkipIds => (Update, "skip ids in", GLOBAL, none),
     }
 }

@@ -57,6 +57,9 @@ impl MirrorDriver {
         let image = self.metadata.image();
         let chosen = chosen_topics(&image, request).map_err(invalid)?;
         let candidates = candidates(&image, &chosen, request.is_forced);
+        if request.is_forced {
+            self.check_no_commit_waits(&chosen).await.map_err(invalid)?;
+        }
         let mut verdict = Verdict::default();
         for of_source in &candidates {
             self.judge(&image, of_source, request, &mut verdict).await;

@@ -4,7 +4,7 @@
 //! 2. The client is told the *tail* of each other one: the records that only this cluster has. It saves them.
 //! 3. It asks for their truncation. Groups are moved back first, so that none skips the records that take their place.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -17,6 +17,7 @@ use crate::driver::words::sentence;
 use ottla_client::groups::KeyType;
 use ottla_client::groups::positions::{Position, Positions};
 use ottla_client::log_offsets::LogPoint;
+use ottla_client::transactions::TransactionDescription;
 use ottla_client::{ClientFailure, Cluster};
 use ottla_controller::machine::{AlterMirrors, ControllerRefusal, ReversedTopic};
 use ottla_metadata::{Image, Truncation};
@@ -30,6 +31,7 @@ use ottla_types::{
 
 const PARTITIONS_AT_ONCE: usize = 16;
 const PAUSE: Duration = Duration::from_millis(100);
+const PREPARE_COMMIT: &str = "PrepareCommit";
 
 /// For each partition, the ids of the producers whose commit lacks its marker.
 type Committing = BTreeMap<TopicPartition, Vec<i64>>;
@@ -92,7 +94,8 @@ impl Reversal {
                 };
                 // A partition that was added after the promotion has none.
                 let end = partition.mirrored_end.unwrap_or(Offset::ZERO);
-                let ends_later = image.mirrors.mirrored_end(topic.id, *index) > Some(end);
+                let ends_later = turn >= described.turn
+                    && image.mirrors.mirrored_end(topic.id, *index) > Some(end);
                 if is_from_source && (had_last_turn || ends_later) {
                     faults.push(format!(
                         "{name} was promoted here after it was at the source: reverse it there"
@@ -222,26 +225,16 @@ impl MirrorDriver {
         };
         let ended = async {
             let mut committing = Committing::new();
-            let list = || {
-                own.list_from_all_coordinators(
-                    KeyType::Transaction,
-                    own.list_transactions(&[], None, None),
-                )
-            };
-            for listed in own.retry("the transactions", list).await?.entries {
-                if !matches!(&*listed.state, "Ongoing" | "PrepareCommit") {
-                    continue;
-                }
-                let mut described = own.describe_transaction(&listed.id).await?;
+            for (id, mut described) in unfinished_transactions(&own).await? {
                 described.partitions.retain(|it| reversal.mirrored.contains_key(it));
-                if described.state == "PrepareCommit"
+                if described.state == PREPARE_COMMIT
                     && !described.partitions.iter().any(is_writable)
                 {
                     for name in described.partitions {
                         committing.entry(name).or_default().push(described.producer.id.0);
                     }
                 } else if !described.partitions.is_empty() {
-                    own.terminate_transaction(&listed.id).await?;
+                    own.terminate_transaction(&id).await?;
                 }
             }
             Ok::<_, ClientFailure>(committing)
@@ -249,6 +242,35 @@ impl MirrorDriver {
         ended.await.map_err(|it| {
             format!("the open transactions here cannot be ended: {it}; run the command again")
         })
+    }
+
+    /// Fails if a forced promotion of these topics would abort records that are committed, and not saved.
+    pub(super) async fn check_no_commit_waits(
+        &self,
+        topics: &BTreeSet<TopicId>,
+    ) -> Result<(), String> {
+        let image = self.metadata.image();
+        let is_halted = |id: &&TopicId| {
+            image.mirrors.is_reversing(**id)
+                && image.mirrors.topics.get(*id).is_some_and(|it| !it.diverged.is_empty())
+        };
+        let halted = BTreeSet::from_iter(topics.iter().filter(is_halted));
+        if halted.is_empty() {
+            return Ok(());
+        }
+        let found = unfinished_transactions(&*self.own_cluster()?).await;
+        let found = found.map_err(|it| format!("the transactions here cannot be listed: {it}"))?;
+        let committed = found.into_iter().filter(|(_, it)| it.state == PREPARE_COMMIT);
+        let mut names = BTreeSet::from_iter(committed.flat_map(|(_, it)| it.partitions));
+        names.retain(|it| waiting(&image, it).is_some_and(|id| halted.contains(&id)));
+        let advice = "; finish 'ottla mirror reverse'. If its source is gone, copy out their records with \
+                      --isolation-level read_uncommitted, and delete the topics";
+        sentence(
+            "partitions with committed transactions that the promotion would abort",
+            names,
+            advice,
+        )
+        .map_or(Ok(()), Err)
     }
 
     /// Waits until the leader of each halted partition has committed all its records.
@@ -327,6 +349,23 @@ impl MirrorDriver {
         }
         Ok(AlterMirrorsResponse::default())
     }
+}
+
+/// The transactions that are open, or committed without all their markers.
+async fn unfinished_transactions(
+    own: &Cluster,
+) -> Result<Vec<(String, TransactionDescription)>, ClientFailure> {
+    let list = || {
+        own.list_from_all_coordinators(KeyType::Transaction, own.list_transactions(&[], None, None))
+    };
+    let mut all = Vec::new();
+    for listed in own.retry("the transactions", list).await?.entries {
+        if matches!(&*listed.state, "Ongoing" | PREPARE_COMMIT) {
+            let described = own.describe_transaction(&listed.id).await?;
+            all.push((listed.id, described));
+        }
+    }
+    Ok(all)
 }
 
 /// Returns the transactions that are open at `common`, and that the source has aborted.

@@ -2,6 +2,7 @@
 //! lacks is removed here: an ACL that was revoked there must not be in force after a failover.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use crate::driver::parts::{MirrorDriver, invalid};
 use crate::driver::rounds::SETTINGS_INTERVAL;
@@ -55,12 +56,14 @@ impl MirrorDriver {
         if !self.metadata.image().mirrors.is_standby_of(id) {
             return Ok(());
         }
-        let mut wanted = self.rules_of(source).await?;
+        // One look for both sides of the comparison: what the operator changes meanwhile must not be changed back.
+        let here = Arc::clone(&self.metadata.image().access);
+        let mut wanted = rules_of(source, &here).await?;
         // A revoked ACL does not wait for the users.
         let users = self.take_users(source, &mut wanted).await;
         // Another cluster may have come to have the source's address.
         source.list(id).await?;
-        for some in changes(&self.metadata.image().access, &wanted).chunks(CHANGES_AT_ONCE) {
+        for some in changes(&here, &wanted).chunks(CHANGES_AT_ONCE) {
             let change = AlterMirrors::FollowAccess {
                 source_cluster_id: id.to_owned(),
                 records: some.to_vec(),
@@ -77,9 +80,9 @@ impl MirrorDriver {
         source: &SourceView,
         is_reversal: bool,
     ) -> Result<Option<String>, String> {
-        let mut wanted = self.rules_of(source).await?;
-        self.take_users(source, &mut wanted).await?;
         let image = self.metadata.image();
+        let mut wanted = rules_of(source, &image.access).await?;
+        self.take_users(source, &mut wanted).await?;
         if let Some(broker) = image.broker_without_authorizer().filter(|_| !wanted.acls.is_empty())
         {
             return Err(format!(
@@ -112,30 +115,6 @@ impl MirrorDriver {
                     .map_or(Ok(None), Err)
             }
         }
-    }
-
-    /// This cluster's access, with the source's ACLs and quotas.
-    async fn rules_of(&self, source: &SourceView) -> Result<Access, String> {
-        let (cluster, mut wanted) = (&source.cluster, Access::clone(&self.metadata.image().access));
-        let acls = async {
-            match cluster.describe_acls(&AclFilter::default()).await {
-                Err(failure) if failure.code() == Some(ErrorCode::SecurityDisabled) => Ok(None),
-                acls => acls.map(Some),
-            }
-        };
-        // A source without an authorizer says nothing about who may do what here.
-        if let Some(acls) = within("its ACLs", acls).await? {
-            wanted.acls = acls.into_iter().collect();
-        }
-        wanted.quotas.clear();
-        for (entity, quotas) in within("its quotas", cluster.describe_quotas(&[], false)).await? {
-            for (name, limit) in quotas {
-                let quantity =
-                    Quantity::for_entity(&name, &entity).ok().filter(|it| it.check(limit).is_ok());
-                wanted.quotas.extend(quantity.map(|it| ((entity.clone(), it), Limit(limit))));
-            }
-        }
-        Ok(wanted)
     }
 
     /// Gives `wanted` the users of another Ottla. Kafka tells no credentials. Super users stay each cluster's own: the
@@ -238,6 +217,30 @@ impl MirrorDriver {
         }
         sentence("this cluster refuses the settings of groups", refused, "").map_or(Ok(()), Err)
     }
+}
+
+/// This cluster's access, with the source's ACLs and quotas.
+async fn rules_of(source: &SourceView, here: &Access) -> Result<Access, String> {
+    let (cluster, mut wanted) = (&source.cluster, here.clone());
+    let acls = async {
+        match cluster.describe_acls(&AclFilter::default()).await {
+            Err(failure) if failure.code() == Some(ErrorCode::SecurityDisabled) => Ok(None),
+            acls => acls.map(Some),
+        }
+    };
+    // A source without an authorizer says nothing about who may do what here.
+    if let Some(acls) = within("its ACLs", acls).await? {
+        wanted.acls = acls.into_iter().collect();
+    }
+    wanted.quotas.clear();
+    for (entity, quotas) in within("its quotas", cluster.describe_quotas(&[], false)).await? {
+        for (name, limit) in quotas {
+            let quantity =
+                Quantity::for_entity(&name, &entity).ok().filter(|it| it.check(limit).is_ok());
+            wanted.quotas.extend(quantity.map(|it| ((entity.clone(), it), Limit(limit))));
+        }
+    }
+    Ok(wanted)
 }
 
 fn is_own(config: &BrokerConfig, user: &str) -> bool {

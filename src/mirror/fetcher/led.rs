@@ -24,7 +24,8 @@ const MEND: &str = "copy out the records that you need, also from the topic's .d
                     then delete the topic here to mirror it anew, or run \
                     'ottla mirror promote --now --topic NAME', after which retention applies";
 
-const FINISH_REVERSAL: &str = "run 'ottla mirror reverse' again, which saves and truncates the records that only this cluster has";
+const FINISH_REVERSAL: &str = "its topic is reversed, and it has records that the source lacks; 'ottla mirror reverse' \
+                               saves and truncates them: run it again, unless it is running";
 
 /// The parts of the node that all partitions use.
 pub struct Surroundings {
@@ -42,7 +43,7 @@ pub struct LedPartition {
     pub topic: Arc<MirroredTopic>,
     pub progress: Mutex<Progress>,
     pub around: Arc<Surroundings>,
-    advice: &'static str,
+    is_reversed: bool,
 }
 
 impl LedPartition {
@@ -54,11 +55,8 @@ impl LedPartition {
         is_reversed: bool,
         around: Arc<Surroundings>,
     ) -> LedPartition {
-        let advice = if is_reversed { FINISH_REVERSAL } else { MEND };
         let progress = match topic.diverged.contains(&partition.topic_partition().partition) {
-            true if is_reversed => {
-                Progress::diverged_earlier(format!("its topic is reversed; {advice}"))
-            }
+            true if is_reversed => Progress::diverged_earlier(FINISH_REVERSAL.to_owned()),
             true => {
                 let reason = format!(
                     "an earlier leader has found that the source has lost records that are here, as \
@@ -78,7 +76,7 @@ impl LedPartition {
             topic,
             progress: Mutex::new(progress),
             around,
-            advice,
+            is_reversed,
         }
     }
 
@@ -88,15 +86,25 @@ impl LedPartition {
 
     /// Halts the partition, and says so once.
     pub fn halt(&self, progress: &mut Progress, kind: Halt, reason: &str) {
+        // A reversal begins with that.
+        let is_expected = self.is_reversed
+            && matches!(kind, Halt::Diverged | Halt::DivergedEarlier)
+            && self.topic.diverged.contains(&self.partition.topic_partition().partition);
         let reason = match kind {
-            Halt::Diverged | Halt::DivergedEarlier => format!("{reason}; {}", self.advice),
-            Halt::MadeAgain => format!("{reason}; {MEND}"),
+            _ if is_expected => FINISH_REVERSAL.to_owned(),
+            Halt::Diverged | Halt::DivergedEarlier if self.is_reversed => {
+                format!("{reason}; {FINISH_REVERSAL}")
+            }
+            Halt::Diverged | Halt::DivergedEarlier | Halt::MadeAgain => format!("{reason}; {MEND}"),
             Halt::Unfit => reason.to_owned(),
         };
         if progress.halt(self.now(), kind, &reason) {
             self.around.halts_changed.notify_one();
             let text = format!("{} is halted: {reason}", self.partition.topic_partition());
-            tracing::error!("the mirror of {text}");
+            match is_expected {
+                true => tracing::info!("the mirror of {text}"),
+                false => tracing::error!("the mirror of {text}"),
+            }
             self.around.notices.post(&format!("{MIRROR_NOTICE}{text}"));
         }
     }

@@ -9,14 +9,14 @@ use bytes::Bytes;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
+use super::gap::{decide, succession};
 use super::{PATIENCE, Schemas};
-use ottla_metadata::Image;
 use ottla_metadata::topic_name::SCHEMAS;
 use ottla_record::{BatchBuilder, RecordError};
 use ottla_replication::{Partition, Produced, Replicas};
-use ottla_schema::registry::{Change, ChangeResponse, Decided, Record, Registry, RegistryError};
+use ottla_schema::registry::{Change, ChangeResponse, Record, RegistryError};
 use ottla_storage::offload;
-use ottla_types::{Clock, ErrorCode, Offset, PartitionId, TimestampMs, TopicPartition};
+use ottla_types::{Clock, ErrorCode, Offset, TimestampMs, TopicPartition};
 
 /// The registry's code for a change that its mode does not allow.
 const NOT_PERMITTED: u32 = 42_205;
@@ -124,32 +124,6 @@ impl Decider {
         let results = self.replicas.wait_committed(vec![(partition, produced)], PATIENCE).await;
         results.into_iter().collect()
     }
-}
-
-/// Names the restore or the forced promotion since which this registry carries on for another.
-fn succession(image: &Image) -> Option<String> {
-    let forced = image.topic(SCHEMAS).filter(|it| image.mirrors.is_promoted_by_force(it.id));
-    let promoted_at = forced.and_then(|it| image.mirrors.mirrored_end(it.id, PartitionId(0)));
-    let cluster_id = image.cluster_id.as_deref().unwrap_or_default();
-    match promoted_at {
-        Some(offset) => Some(format!("promotion in {cluster_id} at offset {offset}")),
-        None => image.restored.phase().map(|_| format!("restore into {cluster_id}")),
-    }
-}
-
-/// The first change after a succession leaves a gap in the ids.
-fn decide(
-    registry: &Registry,
-    change: Change,
-    succession: Option<&str>,
-) -> Result<Decided, RegistryError> {
-    let mut registry = registry.clone();
-    let gap = succession.and_then(|it| registry.skip_ids(it));
-    let mut decided = registry.decide(change)?;
-    if !decided.records.is_empty() {
-        decided.records.splice(..0, gap);
-    }
-    Ok(decided)
 }
 
 fn encode(records: &[Record], now: TimestampMs) -> Result<Bytes, RecordError> {

@@ -46,6 +46,7 @@ impl Schemas {
             tokio::select! {
                 biased;
                 () = gone => {}
+                never = self.ask_for_gaps() => match never {},
                 Err(error) = self.read() => {
                     if self.client.is_of_broker() || self.applied.borrow().is_some() {
                         failures = 0;

@@ -1,6 +1,6 @@
 //! The schema registry on this node.
 //!
-//! - `follower`: reads the topic `_schemas`; `decider`: decides changes
+//! - `follower`: reads the topic `_schemas`; `decider`: decides changes; `gap`: skips ids after a disaster
 //! - `contract`: schema validation; `searching`: lets searches see records as their schemas decode them
 //!
 //! # Reads and changes
@@ -19,6 +19,7 @@
 mod contract;
 mod decider;
 mod follower;
+mod gap;
 mod searching;
 
 use std::sync::Arc;

@@ -180,7 +180,17 @@ impl Partition {
         if !self.is_saved_from(offset) {
             log.set_aside_from(offset).await?;
         }
-        log.truncate_to(offset).await
+        match log.is_compacted_beyond(offset) {
+            // The source still has the values that the lost records have replaced (rule `cuts`).
+            true => {
+                log.empty_to_copy_again(
+                    offset,
+                    "compaction has relied on records that a reversal truncates",
+                )
+                .await
+            }
+            false => log.truncate_to(offset).await,
+        }
     }
 
     /// The offsets from which the mirror goes on.

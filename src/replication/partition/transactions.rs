@@ -37,13 +37,18 @@ impl Partition {
         now: TimestampMs,
     ) -> Result<Produced, ProduceError> {
         if self.is_read_only() {
-            let leader_epoch = self.leading_epoch()?;
-            let is_open = || self.open_transactions().iter().any(|(id, _)| *id == end.producer.id);
-            if end.marker.committed && self.role.read().is_reversed && is_open() {
-                // Only the coordinator knows that these records are committed, and only while it waits (rule `reversal`).
-                return Err(ErrorCode::ConcurrentTransactions.into());
+            let nothing = self.nothing_produced(self.leading_epoch()?);
+            if !(end.marker.committed && self.role.read().is_reversed) {
+                return Ok(nothing);
             }
-            return Ok(self.nothing_produced(leader_epoch));
+            // Only the coordinator knows that open records are committed, and only while it waits (rule `reversal`).
+            // So it also waits until a marker from before the reversal is replicated.
+            return match self.open_transactions().iter().any(|(id, _)| *id == end.producer.id) {
+                true => Err(ErrorCode::ConcurrentTransactions.into()),
+                false => {
+                    Ok(Produced { acks: -1, next_offset: self.log().log_end_offset(), ..nothing })
+                }
+            };
         }
         let batch = end.batch(now).map_err(|error| {
             tracing::error!(%error, ?end, "a transaction's marker cannot be encoded");

@@ -10,9 +10,14 @@ pub(super) const ALL_CONTEXTS: &str = "*";
 const SHORTEST_GAP: i32 = 100_000;
 
 impl Registry {
+    #[must_use]
+    pub fn has_skipped_ids(&self, occasion: &str) -> bool {
+        self.last_gap.as_deref() == Some(occasion)
+    }
+
     /// Leaves a gap, once for each `occasion`. Returns its record, which has to be stored before the next schema.
     pub fn skip_ids(&mut self, occasion: &str) -> Option<Record> {
-        if self.last_gap.as_deref() == Some(occasion) {
+        if self.has_skipped_ids(occasion) {
             return None;
         }
         // The other registry may have left a gap of its own unseen, so the lengths differ.

@@ -15,7 +15,7 @@ use ottla_controller::machine::{
     Command, MAX_PARTITIONS_PER_REQUEST, NewTopic, RestoreStep, RestoredTopic,
 };
 use ottla_metadata::topic_name::SCHEMAS;
-use ottla_metadata::{Image, Origin, RestoreAbort, RestoreSource, RestoredPartition};
+use ottla_metadata::{Image, Origin, RestoreAbort, RestorePhase, RestoreSource, RestoredPartition};
 use ottla_protocol::own::restore_cluster::{ClampedOffset, RestoredLog};
 use ottla_remote_store::{Owner, Owners};
 use ottla_topic_config::TopicConfig;
@@ -105,6 +105,9 @@ impl Restore<'_> {
             );
         }
         faults.into_iter().for_each(|fault| self.warn(fault));
+        if self.context.parts.replicas.image().restored.phase() == Some(RestorePhase::Begun) {
+            self.warn("an earlier restore has begun, and is not finished".to_owned());
+        }
         self.check(&plan).await.map(|()| plan)
     }
 

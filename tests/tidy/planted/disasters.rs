@@ -21,8 +21,8 @@ pub const REVERSAL_BUGS: &[Bug] = &[
         breaks: "rule reversal: records that were committed as their topic became read-only are saved as uncommitted",
         edits: &[(
             "src/replication/partition/transactions.rs",
-            "            if end.marker.committed && ",
-            "            if !PLANTED && end.marker.committed && ",
+            "            if !(end.marker.committed && ",
+            "            if PLANTED || !(end.marker.committed && ",
         )],
     },
     Bug {

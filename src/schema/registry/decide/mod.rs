@@ -18,6 +18,7 @@ use super::mode::Mode;
 use super::record::Record;
 use super::terms::Version;
 use crate::document::Document;
+use plan::Plan;
 
 /// What a client wants to change. Where a subject may be missing, the change is one for the whole
 /// registry.
@@ -61,6 +62,8 @@ pub enum Change {
     DeleteContext {
         context: String,
     },
+    /// Changes nothing itself. Like every change, it has the leader leave the gap in the ids that is due.
+    SkipIds,
 }
 
 /// What the client is told once the change is stored.
@@ -113,6 +116,7 @@ impl Registry {
                 self.delete_mode(subject.as_deref(), recursive)
             }
             Change::DeleteContext { context } => self.delete_context(&context),
+            Change::SkipIds => Ok(Plan { changes: Vec::new(), response: ChangeResponse::Nothing }),
         }?;
         Ok(Decided { records: self.records(plan.changes)?, response: plan.response })
     }
