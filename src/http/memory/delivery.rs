@@ -17,8 +17,9 @@ use tokio::sync::oneshot;
 use ottla_client::memory::{Pressure, Reservation};
 
 /// The probes before a response, and the pause behind each. HAProxy holds a small write back for 200 ms, and notices a
-/// closed connection only with the write after that.
-const PROBES: usize = 10;
+/// closed connection only with the write after that. So a client that leaves after the last probes is not noticed: they must
+/// not end at a usual timeout, such as 500 ms or 1 s.
+const PROBES: usize = 14;
 const PROBE_PAUSE: Duration = Duration::from_millis(50);
 
 /// Tells the route that its response was written.
