@@ -10,9 +10,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from confluent_kafka import Consumer
-
 from brokers import Brokers
+from confluent_kafka import Consumer
 from launcher import running, spawn, start
 from records import TIERED, Topic
 from stores import Bucket, Folder
