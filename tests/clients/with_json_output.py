@@ -18,9 +18,10 @@ OTHERS = {
     # Records, and measurements in Kafka's formats.
     "console-consumer", "console-producer", "console-share-consumer", "dump-log", "consumer-perf-test", "producer-perf-test",
     # Changes.
-    "cluster unregister", "cluster unregister-controller", "delete-records", "dlq redrive", "import", "leader-election", "takeover",
+    "cluster unregister", "cluster unregister-controller", "delete-records", "dlq redrive", "import", "leader-election", "restore", "takeover",
     "features disable", "features downgrade", "features upgrade", "metadata-quorum add-controller", "metadata-quorum remove-controller",
-    "mirror promote", "mirror start", "mirror stop", "schemas delete", "schemas register", "transactions abort", "transactions forceTerminateTransaction",
+    "mirror promote", "mirror reverse", "mirror start", "mirror stop",
+    "schemas delete", "schemas register", "transactions abort", "transactions forceTerminateTransaction",
     "storage backup", "storage format", "storage new-cluster", "storage to-kafka",
     # Verdicts, which the exit status tells.
     "mirror verify", "schemas check", "schemas compare",
