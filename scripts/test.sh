@@ -52,10 +52,12 @@ steady() {
 }
 
 # Everything that `cargo test` knows but the tests that start real processes. The simulation would run four
-# times as fast with a little optimisation, and cost more than that to build.
+# times as fast with a little optimisation, and cost more than that to build. So each kind gets one seed here, and the
+# longest kinds none: the part `seeds` runs them all.
 unit() {
+  local longest=(round_trips_to_kafka_lose_nothing no_live_broker_is_fenced slow_disks_cost_no_election)
   # Many tests wait more than they work.
-  steady cargo test --locked --lib --test protocol --test sim --test tidy --quiet -- --test-threads=8
+  OTTLA_SIM_SEEDS=1 steady cargo test --locked --lib --test protocol --test sim --test tidy --quiet -- --test-threads=8 "${longest[@]/#/--skip=}"
 }
 
 # What `ottla::` exported in the last release.
@@ -69,6 +71,8 @@ exports() {
 cluster() {
   local failed=0 quiet=(bit_rot:: compaction:: configs:: console_groups:: console_tools:: data_path:: dlq:: first_start::
     mirror:: missing_coordinator:: old_data:: open_files:: schemas:: share_tools:: start_errors:: topics:: unsafe_recovery::)
+  # Now, beside the other lane's build. Later it would slow down the tests of that lane, while this one waits.
+  ./tests/upgrade/released.sh >/dev/null || return
   steady cargo test --locked --test cluster -- --test-threads=3 "${quiet[@]}" || failed=1
   steady cargo test --locked --test cluster -- --test-threads=1 "${quiet[@]/#/--skip=}" || failed=1
   return $failed
@@ -136,8 +140,8 @@ deny() {
   fi
 }
 
-# Seeds that nobody has chosen.
-seeds() { ./scripts/sim.sh --minutes "${SIM_MINUTES:-120}"; }
+# The fixed seeds of every kind, and then seeds that nobody has chosen.
+seeds() { cargo test --locked --profile sim -p ottla-sim && ./scripts/sim.sh --minutes "${SIM_MINUTES:-120}"; }
 
 # Those programs of bench.sh that pass or fail.
 drills() {
