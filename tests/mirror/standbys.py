@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import itertools
 import json
 import re
 import urllib.request
@@ -385,6 +386,27 @@ def standby_compacted(folder: Path) -> None:
         east.nodes[0].stop()
         east.wait_until_replaced(east.nodes[0])
         soon("another leader", lambda: expect_equal("the values", values(), kept))
+
+
+def standby_own_users(folder: Path) -> None:
+    """A super user's password changes again and again, while a slow round copies another user. No old one comes back."""
+    with two_sites(folder) as (east, west):
+        east.create("orders")
+        west.follow(east, "--standby", "--topic", "*")
+        east.link.latency_seconds = 0.5
+        east.admit("alice")
+        iterations = itertools.count(4096)
+
+        def change_password() -> None:
+            count = next(iterations)
+            west.configure("users", "ANONYMOUS", "--add-config", f"SCRAM-SHA-512=[iterations={count},password={PASSWORD}]")
+            said = west.tool("configs", "--describe", "--entity-type", "users")
+            seen.append((count, [int(it) for it in re.findall(r"'ANONYMOUS'.*iterations=(\d+)", said)]))
+            expect_words(said, "'alice'.*SCRAM")
+
+        seen = []
+        soon("the other user", change_password)
+        expect_equal("the changes that were taken back", [it for it in seen if it[1] != [it[0]]], [])
 
 
 def standby_mistakes(folder: Path) -> None:

@@ -572,4 +572,9 @@ fn rule_reversal_truncates_only_what_was_saved_from_the_present_leader() {
     assert_eq!(world.image.mirrors.topics[&topic_id].diverged, [PartitionId(1)].into());
     assert!(epoch(&world) > halted);
     world.ignores(truncate(halted));
+
+    world.promote(&["a"], true);
+    assert_eq!(world.image.mirrors.turn(topic_id), 1);
+    let refusal = world.set_levels(&[(MIRROR_VERSION, 1)], FeatureUpdateKind::SafeDowngrade);
+    assert!(refusal.contains("which cluster has promoted"), "{refusal}");
 }
