@@ -67,6 +67,8 @@ impl Decider {
                 return Err(ErrorCode::RequestTimedOut);
             }
             let (registry, change) = (self.schemas.view(), change.clone());
+            // Before the image is read: what is decided just before a promotion lacks its gap, and must not be written after it.
+            let was_read_only = partition.is_read_only();
             let succession = succession(&self.replicas.image());
             // Large schemas take a while to parse and to compare.
             let decide = move || decide(&registry, change, succession.as_deref());
@@ -90,7 +92,7 @@ impl Decider {
                     return Ok((decided.map(|decided| decided.response), end));
                 }
             };
-            if partition.is_read_only() {
+            if was_read_only || partition.is_read_only() {
                 return Ok((Err(RegistryError::new(NOT_PERMITTED, MIRRORED)), end));
             }
             let batch = encode(&decided.records, self.clock.wall()).map_err(|error| {
