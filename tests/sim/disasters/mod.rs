@@ -1,5 +1,5 @@
-//! Drills with two clusters, one of which is lost. Meanwhile nodes of both die at random calls to their disks. In every
-//! other run, all nodes die together at one step of the restore or the reversal.
+//! Drills with two clusters, one of which is lost. Meanwhile nodes of both die at random calls to their disks. Every
+//! other run draws a step of the restore or the reversal, at which all nodes die together if the command gets that far.
 //!
 //! - [`restore`]: the second cluster is restored from the first one's objects
 //! - [`failback`]: the second cluster is a standby; it takes over, and hands back
