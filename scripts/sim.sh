@@ -20,7 +20,7 @@
 #   ./scripts/sim.sh --compaction N [--from SEED]  N runs on a compacted topic, whose replicas move, rot and go back in time
 #   ./scripts/sim.sh --outages N [--from SEED]  N runs in which brokers have no controller for long; most with unclean elections
 #   ./scripts/sim.sh --disasters N [--from SEED]  N restores of a lost cluster, and N failovers with a failback; nodes crash.
-#                                               With --every-step, 200 seeds are one run, with a crash at each step in turn
+#                                               With --every-step, 40 or 120 seeds are one run, with a crash at each step in turn
 #   ./scripts/sim.sh [--test NAME] --seed SEED  one seed again, by default one of --seeds; its timeline goes to sim-SEED.txt
 #
 # With --twice each seed is played again, and has to give the same timeline.

@@ -16,8 +16,6 @@ use crate::world::network::Power;
 
 /// A doomed node makes at most so many more calls to its disk.
 const MOST_CALLS: u64 = 150;
-/// A command has fewer steps than this. A step is a millisecond in which a node of its cluster writes to its disk.
-pub const MOST_STEPS: u64 = 200;
 
 /// What the operator wants.
 #[derive(Debug, Default)]

@@ -25,7 +25,7 @@ use crate::world::machine::Machine;
 use crate::world::network::Links;
 use crate::world::node;
 use crate::{panics, stalls};
-use crashes::{Crashes, MOST_STEPS};
+use crashes::Crashes;
 use site::Site;
 
 /// The letters that begin the names of the two clusters' machines.
@@ -47,6 +47,14 @@ pub enum Drill {
 }
 
 impl Drill {
+    /// Its command usually has fewer steps. A step is a millisecond in which a node of its cluster writes to its disk.
+    fn most_steps(self) -> u64 {
+        match self {
+            Drill::Restore => 40,
+            Drill::Failback => 120,
+        }
+    }
+
     pub fn options(self, seed: u64) -> Options {
         let mut options = Options { drill: Some(self), ..Options::of(seed) };
         (options.plan.first_epoch, options.plan.first_sequence) = (0, 0);
@@ -59,10 +67,11 @@ impl Drill {
         trace: &Arc<Trace>,
         recorder: &Arc<Recorder>,
     ) -> Result<Report, String> {
+        let steps = self.most_steps();
         // Consecutive seeds then play one history, each with the crash a step later.
         let (seed, step) = match std::env::var_os("OTTLA_SIM_EVERY_STEP") {
-            Some(_) => (seed / MOST_STEPS, Some(seed % MOST_STEPS)),
-            None => (seed, seed.is_multiple_of(2).then(|| mix(seed) % MOST_STEPS)),
+            Some(_) => (seed / steps, Some(seed % steps)),
+            None => (seed, seed.is_multiple_of(2).then(|| mix(seed) % steps)),
         };
         let mut sim = simulation(seed);
         let (links, store) = (Arc::<Links>::default(), Arc::new(MemoryStore::new(seed)));
