@@ -31,19 +31,19 @@ use ottla_types::{LeaderEpoch, Offset, TopicPartition};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A cluster of one node, with a client.
-struct Side {
-    node: Node,
-    client: Cluster,
-    switch: Arc<Switch>,
+pub(super) struct Side {
+    pub node: Node,
+    pub client: Cluster,
+    pub switch: Arc<Switch>,
 }
 
 /// Starts the cluster that mirrors, at 1:9092, and the source, at 2:9092, which keeps records for 30 days.
-async fn pair() -> (Side, Side) {
+pub(super) async fn pair() -> (Side, Side) {
     let switch = Arc::<Switch>::default();
     tokio::join!(biased; Side::start(&switch, "1", ""), Side::start(&switch, "2", "log.retention.hours=720\n"))
 }
 
-fn mirror(from: &str, topics: &[&str]) -> MirrorStart {
+pub(super) fn mirror(from: &str, topics: &[&str]) -> MirrorStart {
     MirrorStart {
         bootstrap_servers: from.to_owned(),
         topics: topics.iter().map(ToString::to_string).collect(),
@@ -53,27 +53,27 @@ fn mirror(from: &str, topics: &[&str]) -> MirrorStart {
 }
 
 impl Side {
-    async fn start(switch: &Arc<Switch>, host: &str, settings: &str) -> Side {
+    /// Those of a machine that is connected to the switch.
+    pub fn seams(switch: &Arc<Switch>, host: &str) -> Seams {
         let network = NodeNetwork { switch: Arc::clone(switch), host: host.to_owned() };
-        Side::start_on(Arc::new(network), switch, host, settings).await
+        Seams { network: Arc::new(network), ..seams() }
     }
 
-    async fn start_on(
-        network: Arc<dyn Network>,
-        switch: &Arc<Switch>,
-        host: &str,
-        settings: &str,
-    ) -> Side {
+    pub async fn start(switch: &Arc<Switch>, host: &str, settings: &str) -> Side {
+        Side::start_on(Side::seams(switch, host), switch, host, settings).await
+    }
+
+    pub async fn start_on(seams: Seams, switch: &Arc<Switch>, host: &str, settings: &str) -> Side {
         let config = CONFIG.replace("1:909", &format!("{host}:909"));
         let config = format!("{config}offsets.topic.num.partitions=1\n{settings}");
-        let node = Node::start_from(Seams { network, ..seams() }, &config).await;
+        let node = Node::start_from(seams, &config).await;
         let options = ClusterOptions::new(&format!("{host}:9092"), "test").unwrap();
         let client =
             Cluster::new(options, Arc::clone(&node.seams.network), Arc::clone(&node.seams.clock));
         Side { node, client, switch: Arc::clone(switch) }
     }
 
-    async fn create(&self, name: &str) {
+    pub async fn create(&self, name: &str) {
         let topic = NewTopic {
             name: name.to_owned(),
             partitions: Some(1),
@@ -85,7 +85,7 @@ impl Side {
     }
 
     /// Writes one record to the first partition, and returns its offset.
-    async fn produce(&self, topic: &str) -> Result<i64, ClientFailure> {
+    pub async fn produce(&self, topic: &str) -> Result<i64, ClientFailure> {
         let mut batch = BatchBuilder::new(Offset::ZERO);
         batch.push(self.node.seams.clock.wall(), Some(b"key"), Some(b"value"), &[]).unwrap();
         let partition_data =
@@ -120,7 +120,7 @@ impl Side {
         configs.into_iter().find(|config| config.name == key)?.value
     }
 
-    async fn caught_up(&self, topic: &str, end: i64) {
+    pub async fn caught_up(&self, topic: &str, end: i64) {
         until("the records", async || {
             let status = self.client.mirror_status().await.unwrap();
             let partition = status.topics.get(topic)?.partitions.values().next()?;
@@ -129,8 +129,15 @@ impl Side {
         .await;
     }
 
+    /// Asks the controller, without the driver's checks.
+    pub async fn submit(&self, change: AlterMirrors) {
+        let submitter = Submitter::internal(self.node.seams.clock.monotonic().plus(PATIENCE));
+        let controller = self.node.server().controller();
+        controller.submit(Command::AlterMirrors(change), submitter).await.unwrap();
+    }
+
     /// Returns once producers can write.
-    async fn promote(&self, promotion: &Promotion) -> PromotionReport {
+    pub async fn promote(&self, promotion: &Promotion) -> PromotionReport {
         let report = until("the promotion", async || {
             let report = self.client.promote_mirrored(promotion).await.unwrap();
             (report.progress == PromotionProgress::Promoted).then_some(report)
@@ -247,7 +254,7 @@ async fn topics_of_a_source_without_describe_configs_keep_all_records_and_follow
     let switch = Arc::<Switch>::default();
     let network =
         Arc::new(WithoutConfigs(NodeNetwork { switch: Arc::clone(&switch), host: "1".into() }));
-    let (here, source) = tokio::join!(biased; Side::start_on(network, &switch, "1", ""), Side::start(&switch, "2", ""));
+    let (here, source) = tokio::join!(biased; Side::start_on(Seams { network, ..seams() }, &switch, "1", ""), Side::start(&switch, "2", ""));
     source.create("a").await;
     source.produce("a").await.unwrap();
     let started = here.client.start_mirror(&mirror("2:9092", &["*"])).await.unwrap();
@@ -607,9 +614,7 @@ async fn promotion_is_given_up_if_the_source_gets_a_record_after_the_seal() {
     here.switch.cut(1, 2);
     let controller = here.node.server().controller();
     let topics = controller.metadata().image().mirrors.topics.keys().copied().collect();
-    let seal = AlterMirrors::Seal { topics, is_forced: false, is_last: false };
-    let submitter = Submitter::internal(here.node.seams.clock.monotonic().plus(PATIENCE));
-    controller.submit(Command::AlterMirrors(seal), submitter).await.unwrap();
+    here.submit(AlterMirrors::Seal { topics, is_forced: false, is_last: false }).await;
     until("the sealed end", async || {
         let status = here.client.mirror_status().await.unwrap();
         status.topics.get("a")?.partitions.values().next()?.mirrored_end

@@ -12,6 +12,7 @@
 //! - `large`: large responses, and clients that do not read them
 //! - `limits`: which requests count towards which quota
 //! - `mirrors`: one node mirrors another; `mirror_fetcher`: a node mirrors a stand-in for Kafka
+//! - `reversals`: a former primary follows the promoted cluster
 //! - `producer_ids`: requests that wait for a block of ids
 //! - `remote_start`: a start with a wrong store or none; the store in health and metrics
 //! - `remote_metadata`: the lists of objects in remote storage, as another broker uses them
@@ -52,6 +53,7 @@ mod remote_metadata;
 mod remote_start;
 pub(crate) mod requests;
 mod responses;
+mod reversals;
 mod rights;
 mod schemas;
 mod scrubbing;

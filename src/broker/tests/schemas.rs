@@ -3,12 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
+
+use super::mirrors::{Side, mirror};
 use super::world::{Node, seams};
+use ottla_client::mirrors::Promotion;
 use ottla_metadata::topic_name::SCHEMAS;
+use ottla_node::schemas::Decider;
 use ottla_node::seams::Seams;
 use ottla_record::BatchBuilder;
 use ottla_schema::registry::Change;
-use ottla_storage::{MemoryDisk, ThreadOffload};
+use ottla_storage::{MemoryDisk, Offload, ThreadOffload};
 use ottla_types::testing::until;
 use ottla_types::{Offset, TopicPartition};
 
@@ -67,4 +72,52 @@ async fn with_flush_messages_1_a_known_schema_is_acknowledged_only_after_the_syn
     assert_eq!(retry.await.unwrap(), known);
     assert_eq!(partition.log().flushed_offset(), end);
     node.stop().await;
+}
+
+type Job = Box<dyn FnOnce() + Send>;
+
+/// Keeps jobs while it has a list for them, and runs all others at once.
+#[derive(Default)]
+struct KeptJobs(Mutex<Option<Vec<Job>>>);
+
+impl Offload for KeptJobs {
+    fn run(&self, job: Job) {
+        if let Some(kept) = &mut *self.0.lock() {
+            return kept.push(job);
+        }
+        job();
+    }
+}
+
+impl std::fmt::Debug for KeptJobs {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("KeptJobs")
+    }
+}
+
+#[tokio::test]
+async fn schema_that_was_decided_before_a_forced_promotion_is_not_written_after_it() {
+    let (switch, offload) = (Arc::default(), Arc::<KeptJobs>::default());
+    let seams = Seams { offload: Arc::<KeptJobs>::clone(&offload), ..Side::seams(&switch, "1") };
+    let here = Side::start_on(seams, &switch, "1", "").await;
+    let source = Side::start(&switch, "2", "").await;
+    source.node.server().schemas().change(registration("known-value")).await.unwrap();
+    here.client.start_mirror(&mirror("2:9092", &[SCHEMAS])).await.unwrap();
+    let (schemas, replicas) =
+        (here.node.server().schemas(), here.node.server().replicas().unwrap());
+    here.caught_up(SCHEMAS, source.client.span_of_schemas().await.unwrap().end.0).await;
+    schemas.change(registration("known-value")).await.unwrap();
+
+    let decider =
+        Decider::new(Arc::clone(schemas), Arc::clone(replicas), here.node.seams.clock.clone());
+    let mut late = Box::pin(decider.decide(registration("late-value")));
+    // No other task runs between these lines.
+    *offload.0.lock() = Some(Vec::new());
+    assert!(futures::poll!(&mut late).is_pending());
+    let decision = offload.0.lock().take().unwrap().pop().unwrap();
+    here.promote(&Promotion { is_forced: true, ..Promotion::default() }).await;
+    decision();
+    let refusal = late.await.unwrap().0.unwrap_err();
+    assert!(refusal.message.contains("mirrored from another cluster"), "{refusal}");
+    tokio::join!(biased; here.node.stop(), source.node.stop());
 }

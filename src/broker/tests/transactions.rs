@@ -42,7 +42,7 @@ fn begin(id: &str, timeout_ms: i32) -> InitProducerIdRequest {
 }
 
 /// Takes a transactional id, once its coordinator is there.
-async fn take(connection: &Connection, id: &str, timeout_ms: i32) -> ProducerIdAndEpoch {
+pub(super) async fn take(connection: &Connection, id: &str, timeout_ms: i32) -> ProducerIdAndEpoch {
     coordinates_transactions(connection, id).await;
     let request = begin(id, timeout_ms);
     let taken = until("the end of the one before", async || {
@@ -53,7 +53,7 @@ async fn take(connection: &Connection, id: &str, timeout_ms: i32) -> ProducerIdA
     ProducerIdAndEpoch::new(taken.producer_id, taken.producer_epoch)
 }
 
-async fn topic_id(connection: &Connection, name: &str) -> Uuid {
+pub(super) async fn topic_id(connection: &Connection, name: &str) -> Uuid {
     let name = MetadataRequestTopic { name: Some(name.into()), ..Default::default() };
     let request = MetadataRequest { topics: Some(vec![name]), ..Default::default() };
     connection.call(&request).await.unwrap().topics[0].topic_id
@@ -80,7 +80,12 @@ async fn error_of(connection: &Connection, request: &ProduceRequest) -> ErrorCod
 }
 
 /// Writes a record, once the topic has a leader.
-async fn write(connection: &Connection, id: &str, producer: ProducerIdAndEpoch, topic_id: Uuid) {
+pub(super) async fn write(
+    connection: &Connection,
+    id: &str,
+    producer: ProducerIdAndEpoch,
+    topic_id: Uuid,
+) {
     let request = record(id, producer, topic_id);
     until("a written record", async || {
         (error_of(connection, &request).await == ErrorCode::None).then_some(())
@@ -88,7 +93,7 @@ async fn write(connection: &Connection, id: &str, producer: ProducerIdAndEpoch, 
     .await;
 }
 
-async fn end(
+pub(super) async fn end(
     connection: &Connection,
     version: i16,
     id: &str,

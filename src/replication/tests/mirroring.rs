@@ -8,8 +8,8 @@ use bytes::Bytes;
 use super::cluster::{Cluster, POLLING, batch, eventually, idempotent, orders, settings};
 use super::tombstones::{offsets_on, rot};
 use crate::{MirrorError, MirrorPosition, Sealing, SourceRecords};
-use ottla_log::UnfitBatch;
-use ottla_metadata::{MirrorPhase, MirroredTopic};
+use ottla_log::{AppendOrigin, UnfitBatch};
+use ottla_metadata::{MetadataRecord, MirrorPhase, MirrorRecord, MirroredTopic};
 use ottla_record::{BatchBuilder, EndTransactionMarker, TransactionEnd, assign};
 use ottla_types::{
     ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs,
@@ -377,4 +377,35 @@ async fn rule_mirrors_only_the_source_deletes_records() {
     let cluster = mirroring(1).await;
     let refusal = cluster.orders_on(1).delete_records(Offset(-1)).await;
     assert_eq!(refusal, Err(ErrorCode::PolicyViolation));
+}
+
+#[tokio::test]
+async fn rule_reversal_commit_waits_while_its_records_are_open_or_its_marker_is_not_replicated() {
+    let mut cluster = Cluster::with_orders(3).await;
+    cluster.kill(3).await;
+    let leader = cluster.orders_on(1);
+    let commit = |id| {
+        let marker = EndTransactionMarker { committed: true, coordinator_epoch: LeaderEpoch(0) };
+        let producer = ProducerIdAndEpoch::new(id, 3);
+        let end = TransactionEnd { producer, marker, raises_epoch: false };
+        leader.end_transaction(&end, TimestampMs(1))
+    };
+    for id in [7, 8] {
+        leader.produce_as(transactional(id), 1, AppendOrigin::Coordinator).unwrap();
+    }
+    commit(7).unwrap();
+
+    let reversed = MirrorRecord::Reversed {
+        topic_id: leader.topic_id(),
+        turn: 1,
+        truncations: Arc::default(),
+    };
+    cluster.controller.record(MetadataRecord::Mirror(reversed));
+    enter(&cluster, 1, MirrorPhase::Mirroring).await;
+    assert_eq!(commit(8).unwrap_err().code, ErrorCode::ConcurrentTransactions);
+    let repeated = commit(7).unwrap();
+    assert_eq!(leader.committed(&repeated), None, "node 3 may lead, and lack the marker");
+    cluster.run(3).await;
+    eventually("the marker's commit", || leader.committed(&repeated) == Some(Ok(()))).await;
+    assert_eq!(leader.log().log_end_offset(), Offset(3));
 }
