@@ -14,8 +14,8 @@ use ottla_client::ClusterOptions;
 use ottla_protocol::own::restore_cluster::{
     RestoreClusterRequest, RestoreClusterResponse, RestoredLog,
 };
+use ottla_types::TimestampMs;
 use ottla_types::text::{count, printable, size};
-use ottla_types::{ErrorCode, TimestampMs};
 
 /// Restore an empty cluster from the object storage of a lost one: tiered records, topics, schemas, ACLs, quotas and offsets
 #[derive(Debug, Clone, Args)]
@@ -78,12 +78,7 @@ pub(super) async fn run(args: RestoreArgs) -> anyhow::Result<ExitCode> {
     }
     response.warnings.iter().for_each(|warning| eprintln!("WARN {}", printable(warning)));
     if is_refused {
-        let faults = match ErrorCode::from_code(response.error_code) {
-            Some(ErrorCode::ClusterAuthorizationFailed) => {
-                "a restore needs the ACL Alter on the cluster"
-            }
-            _ => response.error_message.as_deref().unwrap_or("the broker refuses"),
-        };
+        let faults = response.error_message.as_deref().unwrap_or("the broker refuses");
         faults.lines().for_each(|line| eprintln!("Error: {}", printable(line)));
         return Ok(ExitCode::FAILURE);
     }

@@ -128,6 +128,17 @@ pub(super) fn topic_refusal(rights: &Rights, name: &str, id: Uuid) -> ErrorCode 
     }
 }
 
+/// The message of a refusal for lack of one right. Kafka's APIs have Kafka's own.
+pub(super) fn denial<R: Guarded>(code: ErrorCode) -> String {
+    let (message, (operation, resource_type)) = (code.message(), R::NEEDS[0][0]);
+    match R::API.is_ottlas_own() {
+        true => {
+            format!("{message} The request needs the ACL {operation:?} on the {resource_type:?}.")
+        }
+        false => message.to_owned(),
+    }
+}
+
 /// Guards requests that need one right and report its lack in a field of their response.
 macro_rules! whole {
     ($($request:ident, $operation:ident $resource:ident $($name:ident)?, $code:ident $(+ $message:ident)?;)*) => {
@@ -145,7 +156,7 @@ macro_rules! whole {
                     let code = ottla_types::ErrorCode::$code;
                     Response {
                         error_code: code.code(),
-                        $($message: Some(code.message().into()),)?
+                        $($message: Some($crate::guards::denial::<Self>(code).into()),)?
                         ..Default::default()
                     }
                 })

@@ -422,7 +422,7 @@ def standby_mistakes(folder: Path) -> None:
         west.delete("orders")
 
         east.admit("alice")
-        expect_words(west.follow(east, "--topic", "orders", "--dry-run"), "Not migrated", "1 ACL", "1 quota", "1 SCRAM user: .*only a standby of another Ottla gets them")
+        expect_words(west.follow(east, "--topic", "orders", "--dry-run"), "Not migrated", "1 ACL", "1 quota", "1 SCRAM user: .*only a standby of Ottla 0.4 or later gets them")
         west.admit("bob")
         expect_words(west.follow(east, "--standby", "--topic", "orders", code=1), "bob", "remove them here, or add them there")
         west.dismiss("bob")
@@ -439,7 +439,7 @@ def standby_mistakes(folder: Path) -> None:
         expect_words(east.reverse(west, "--save-to", saved, code=1), "ottla mirror stop")
         west.mirror("stop")
         west.put("orders-0", numbered("west", 3))
-        expect_words(west.reverse(east, "--save-to", saved, code=1), "--from names the cluster that has taken over")
+        expect_words(west.reverse(east, "--save-to", saved, code=1), "--from names the promoted cluster")
         west.put("orders-0", ["west-3"])
 
         expect_words(east.reverse(west, code=1), "--save-to")

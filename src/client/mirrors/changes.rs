@@ -257,7 +257,12 @@ impl Cluster {
                 Err(ClientError::Closed { .. }) => continue,
                 outcome => outcome?,
             };
-            ClientFailure::check(response.error_code, response.error_message.as_deref())?;
+            let message = response.error_message.as_deref();
+            // Its error code does not tell this from other invalid requests.
+            if message.is_some_and(|it| it.starts_with("this broker does not know the action")) {
+                return Err(ClientFailure::Unsupported("this command: upgrade every node"));
+            }
+            ClientFailure::check(response.error_code, message)?;
             return Ok(response);
         }
         Err(ClientFailure::Unsupported(NEEDED))

@@ -44,7 +44,7 @@ pub(super) async fn of_cluster(
         counted(
             users.map_or(0, |all| all.len()),
             "SCRAM user",
-            "set them here with 'ottla configs'; only a standby of another Ottla gets them",
+            "set them here with 'ottla configs'; only a standby of Ottla 0.4 or later gets them",
         ),
         counted(quotas.map_or(0, |all| all.len()), "quota", "set them here with 'ottla configs'"),
         counted(

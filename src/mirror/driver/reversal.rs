@@ -110,8 +110,8 @@ impl Reversal {
             reversal.topics.push(ReversedTopic { topic_id: topic.id, turn, source_topic_id });
         }
         if reversal.topics.is_empty() {
-            faults.push("the source has promoted no topic of this cluster that matches; --from names the cluster that has \
-                         taken over, and --bootstrap-server the one that is to follow it".to_owned());
+            faults.push("the source has promoted no topic of this cluster that matches; --from names the promoted \
+                         cluster, and --bootstrap-server the one that is to follow it".to_owned());
         }
         faults.truncate(10);
         let is_reversed = |name: &mut ottla_types::TopicName| {

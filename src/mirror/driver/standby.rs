@@ -104,11 +104,7 @@ impl MirrorDriver {
                 _ => None,
             });
         match is_reversal {
-            true => Ok(sentence(
-                "the source no longer has these, so they are removed here",
-                removed,
-                "",
-            )),
+            true => Ok(sentence("the source lacks these, so they are removed here", removed, "")),
             false => {
                 let advice = "; remove them here, or add them there. Only super users may differ";
                 sentence("a standby has what its source has, and that lacks these", removed, advice)
