@@ -5,7 +5,7 @@
 #   ./scripts/bench.sh NAME --help      says what one does, needs and takes
 #   ./scripts/bench.sh NAME [ARGS]      runs it
 #
-# Those in Rust are built by `cargo bench`. Those in benches/scripts get a release build, unless OTTLA names a binary.
+# All get the profile `release`. For those in benches/scripts, OTTLA may name another binary.
 set -euo pipefail
 shopt -s nullglob
 cd "$(dirname "$0")/.."
@@ -41,7 +41,7 @@ for file in "${files[@]}"; do
 done
 [ -n "$found" ] || { echo "Error: no benchmark is called '$name'; ./scripts/bench.sh lists them" >&2; exit 2; }
 if [ "${1:-}" = --help ]; then about "$found"; exit; fi
-[[ $found != *.rs ]] || exec cargo bench --locked --bench "$name" -- "$@"
+[[ $found != *.rs ]] || exec cargo bench --locked --profile release --bench "$name" -- "$@"
 
 if [ -z "${OTTLA:-}" ]; then
   cargo build --locked --quiet --release
