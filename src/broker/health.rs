@@ -59,7 +59,7 @@ pub enum HealthState {
     Unregistered,
     /// Registered, but not in service.
     Fenced,
-    /// In service, but a data directory has no room for records: other brokers lead.
+    /// In service, but a data directory has no disk space for records: other brokers lead.
     DiskFull,
     /// In service, but no other node may stop yet: replicas are not in sync, peers have not connected, or its vote is missing.
     CatchingUp,

@@ -173,9 +173,9 @@ fn is_denial(failure: &ClientFailure) -> bool {
 
 fn explained<T>(read: Result<T, ClientFailure>) -> anyhow::Result<T> {
     match read.as_ref().is_err_and(is_denial) {
-        true => {
-            read.with_context(|| format!("the audit log takes the right Read on the topic {AUDIT}"))
-        }
+        true => read.with_context(|| {
+            format!("the audit log requires the permission Read on the topic {AUDIT}")
+        }),
         false => read.context("cannot read the audit log"),
     }
 }

@@ -1,4 +1,4 @@
-//! Requests about who may connect and do what: access rules, the passwords of SCRAM, quotas.
+//! Requests about who may connect and do what: ACLs, the passwords of SCRAM, quotas.
 
 use std::collections::BTreeMap;
 

@@ -271,7 +271,7 @@ pub static KEYS: &[Key] = key_table! {
     "ottla.balance.bytes.per.second" Long(1, MAX_LONG), Some("10000000"), ClusterWide,
         "How many bytes a second each broker sends, and how many it gets, for replicas that the cluster moves by itself.";
     "ottla.balance.heal.after.ms" Long(0, MAX_LONG), Some("1800000"), ClusterWide,
-        "How long a broker must have been away before the cluster makes its replicas anew on others.";
+        "How long a broker must have been away before the cluster re-creates its replicas on other brokers.";
     "ottla.bootstrap.scram.users" Secret, None, ReadOnly,
         "The users that a new cluster begins with, as SCRAM-SHA-256=[name=ada,password=secret], separated by commas. Counts only while the metadata directory is new.";
     "ottla.bootstrap.topics" ANY, None, ReadOnly,

@@ -180,6 +180,6 @@ impl<S: Send + Sync> FromRequestParts<S> for UserRights {
 
 fn forbidden(operation: Operation, resource_type: ResourceType, name: &str) -> ApiError {
     let (operation, resource_type) = (operation.title(), resource_type.title());
-    let message = format!("that takes the right {operation} on the {resource_type} {name}");
+    let message = format!("that requires the permission {operation} on the {resource_type} {name}");
     ApiError::new(StatusCode::FORBIDDEN, NOT_ALLOWED, message)
 }

@@ -91,7 +91,8 @@ impl Visible {
 }
 
 /// Stands for a sentence that cannot be left out.
-pub(super) const HIDDEN: &str = "it concerns a topic or group that takes the right Describe";
+pub(super) const HIDDEN: &str =
+    "it concerns a topic or group that requires the permission Describe";
 
 /// True if a word of `text` matches the pattern. Any punctuation may end a name, as in `orders-0`.
 fn mentions(text: &str, pattern: PatternType, name: &str) -> bool {

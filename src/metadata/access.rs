@@ -1,4 +1,4 @@
-//! Who may connect and do what, as the cluster has agreed on it: access rules, the credentials of
+//! Who may connect and do what, as the cluster has agreed on it: ACLs, the credentials of
 //! SCRAM, quotas, and delegation tokens.
 
 use imbl::{OrdMap, OrdSet};

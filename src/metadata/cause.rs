@@ -53,7 +53,7 @@ pub enum Cause {
     Reassigned,
     /// The cluster spreads partitions evenly over its brokers by itself.
     Balanced,
-    /// The broker has been away for so long that its replicas are made anew on others.
+    /// The broker has been away for so long that its replicas are re-created on others.
     Healed(NodeId),
 }
 

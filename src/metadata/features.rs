@@ -22,7 +22,7 @@ pub const DISK_FULL_CAUSE_IS_STORED: i16 = 33;
 /// The first level that has a cause for moved replicas: Kafka's 4.4-IV2.
 pub const REASSIGNED_CAUSE_IS_STORED: i16 = 33;
 
-/// The first level with access rules, credentials and quotas: Kafka's 4.4-IV2.
+/// The first level with ACLs, credentials and quotas: Kafka's 4.4-IV2.
 pub const ACCESS_IS_STORED: i16 = 33;
 
 /// The first level at which log directories can be cordoned: Kafka's 4.4-IV2.

@@ -1,4 +1,4 @@
-//! The stored form of access rules, credentials, quotas and delegation tokens.
+//! The stored form of ACLs, credentials, quotas and delegation tokens.
 
 use bytes::Bytes;
 

@@ -62,7 +62,7 @@ fn state((path, owner): &(PathBuf, Owner)) -> String {
             "is taken over; the next start moves Ottla's files into the place of Kafka's"
         }
         Owner::TakenOver(Stage::Discarding) => {
-            "is half given back to Kafka; `ottla takeover --discard` completes that"
+            "is half rolled back to Kafka; `ottla takeover --discard` completes that"
         }
     };
     format!("{} {state}.", path.display())

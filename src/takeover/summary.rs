@@ -3,7 +3,7 @@
 use ottla_metadata::Image;
 use ottla_types::text::count;
 
-/// Returns "3 topics with 7 partitions, 2 access rules" and so on.
+/// Returns "3 topics with 7 partitions, 2 ACLs" and so on.
 pub(super) fn of_metadata(image: &Image) -> String {
     let topics = count(image.topics.len(), "topic");
     let mut text = format!("{topics} with {}", count(image.partitions().count(), "partition"));

@@ -1,4 +1,4 @@
-"""A node with secured listeners and access rules, as clients meet it: who gets in and how, what the others
+"""A node with secured listeners and ACLs, as clients meet it: who gets in and how, what the others
 are told, and what those inside may do."""
 
 import asyncio

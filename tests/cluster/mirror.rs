@@ -282,7 +282,7 @@ fn promotion_is_refused_if_the_source_has_compacted_a_tombstone_that_never_came(
     await_response(&[r#""state":"promoted""#]);
 }
 
-/// Gives a cluster of one a listener with TLS and SCRAM, and access rules. Returns that listener's address.
+/// Gives a cluster of one a listener with TLS and SCRAM, and ACLs. Returns that listener's address.
 fn secure(cluster: &mut Cluster, folder: &Path) -> String {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     fs::write(folder.join("trust.pem"), made.cert.pem()).unwrap();

@@ -64,7 +64,7 @@ def balance_starts_throttled_reassignments(one) -> None:
     picture(one, "plan")
     assert brokers()[4]["replicas"] == 0, "a plan has changed something"
     one.page.get_by_role("button", name="Begin", exact=True).click()
-    one.sees(".notice", "getting other replicas", "the progress")
+    one.sees(".notice", "being reassigned", "the progress")
     one.sees(".notice", "200 kB/s", "the limit")
     one.sees(".notice", "left.", "the time that is left")
     picture(one, "moving")
@@ -72,7 +72,7 @@ def balance_starts_throttled_reassignments(one) -> None:
 
 def reassignment_progress_shows_in_a_new_page(one) -> None:
     one.open("cluster")
-    one.sees(".notice", "getting other replicas", "the progress, in a new page")
+    one.sees(".notice", "being reassigned", "the progress, in a new page")
     expect(one.page.get_by_role("button", name="Balance", exact=True), "nothing else can begin").to_be_disabled()
     try:
         ask("plans/balance")

@@ -73,7 +73,7 @@ def audit_log(here: Machines) -> None:
     here.run_until(PAGE.line("ottla audit --resource"), 'create Topic "orders" by CreateTopics')
     here.run(PAGE.line("ottla audit --json"), '"class_uid":6003')
     as_bob = "ottla audit --result denied --command-config bob.properties"
-    here.run(as_bob, "takes the right Read on the topic __ottla_audit", code=1)
+    here.run(as_bob, "requires the permission Read on the topic __ottla_audit", code=1)
     here.run(PAGE.line("ottla acls --add --allow-principal User:bob --operation Read --topic __ottla_audit"))
     here.run_until(as_bob, "User:ada from 127.0.0.1")
     here.run("ottla topics --delete --topic __ottla_audit", "cannot be deleted", code=1)

@@ -80,10 +80,10 @@ families! {
     REPLICATED_BYTES Counter "ottla_topic_replicated_bytes_total" ["topic", "direction"] "Bytes between replicas: out of leaders here, in to followers here.";
 
     DIRECTORY_ONLINE Gauge "ottla_log_directory_online" ["directory"] "1 if the data directory works, 0 if it has failed.";
-    DIRECTORY_FULL Gauge "ottla_log_directory_full" ["directory"] "1 if the data directory has no room for records, else 0.";
+    DIRECTORY_FULL Gauge "ottla_log_directory_full" ["directory"] "1 if the data directory has no disk space for records, else 0.";
     DIRECTORY_CORDONED Gauge "ottla_log_directory_cordoned" ["directory"] "1 if the data directory gets no new replicas, else 0.";
     DIRECTORY_SIZE Gauge "ottla_log_directory_size_bytes" ["directory"] "Size of all logs in the data directory.";
-    DIRECTORY_FREE Gauge "ottla_log_directory_free_bytes" ["directory"] "Room left on the data directory's file system.";
+    DIRECTORY_FREE Gauge "ottla_log_directory_free_bytes" ["directory"] "Free space on the data directory's file system.";
     SEGMENTS Gauge "ottla_log_segments" ["directory"] "Segments in the data directory.";
     SYNC_SECONDS Histogram "ottla_log_sync_duration_seconds" ["directory"] "How long it took to sync a segment to the disk.";
 
@@ -103,7 +103,7 @@ families! {
     GROUP_LAG_SECONDS Gauge "ottla_group_lag_seconds" ["group", "topic", "partition"] "The age of the first record that a group coordinated here has yet to read, by its timestamp; 0 if there is none. Leaders are asked for it every 10 seconds.";
 
     TRANSACTIONS Gauge "ottla_transactions" ["state"] "Transactional ids coordinated here, by the state of their last transaction.";
-    OLDEST_TRANSACTION Gauge "ottla_oldest_transaction_seconds" [] "How long the oldest transaction coordinated here has been open; 0 if none is. Readers of committed records wait for it.";
+    OLDEST_TRANSACTION Gauge "ottla_oldest_transaction_seconds" [] "How long the oldest transaction coordinated here has been open; 0 if none is. read_committed consumers wait for it.";
 
     SHARE_LAG Gauge "ottla_share_lag_records" ["group", "topic", "partition"] "Records that a share group has not finished yet, those in flight too, but not delayed ones. The broker that keeps the state of the share partition tells it, also while no member runs.";
     SHARE_SLEEPING Gauge "ottla_share_sleeping_records" ["group", "topic", "partition"] "Records whose delay or back-off is not over, where there are any. The same broker tells it. Of very many, some count here until their neighbours are due too.";

@@ -68,9 +68,9 @@ async fn recover(node: &StoppedNode, yes: bool) -> anyhow::Result<()> {
     if !yes {
         let cluster_id = cluster_id.as_deref().filter(|_| std::io::stdin().is_terminal());
         let Some(cluster_id) = cluster_id else {
-            bail!("nothing was changed: to pay that price, add --yes");
+            bail!("nothing was changed: to accept that loss, add --yes");
         };
-        write!(out, "\nTo pay that price, type the cluster id ({cluster_id}): ")?;
+        write!(out, "\nTo accept that loss, type the cluster id ({cluster_id}): ")?;
         out.flush()?;
         let mut typed = String::new();
         std::io::stdin().read_line(&mut typed)?;

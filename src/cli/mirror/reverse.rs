@@ -1,4 +1,4 @@
-//! `reverse`: the former primary follows the cluster that has taken over. Its own last records go into files first.
+//! `reverse`: the former primary follows the promoted cluster. Its own last records go into files first.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -24,7 +24,7 @@ const ROUNDS: usize = 10;
 /// Fail back: this cluster follows the one that has promoted its topics. It saves and truncates what only it has, and copies only what is new
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "--bootstrap-server names the former primary, and --from the cluster that has taken over: run \
+    after_help = "--bootstrap-server names the former primary, and --from the promoted cluster: run \
     'ottla mirror stop' there first. Without --topic \
     all topics are mirrored. If the command is interrupted, run it again.\n\n\
     Example:\n  ottla mirror reverse --bootstrap-server east:9092 --from west:9092 --standby --save-to only-east"
@@ -168,7 +168,7 @@ async fn save(
         format!(", and {withheld} of aborted or open transactions")
     };
     print(&format!(
-        "\nSaved {}{others}: {}\nTo write them to the cluster that has taken over, run 'ottla import {}' with that file there.\n",
+        "\nSaved {}{others}: {}\nTo write them to the promoted cluster, run 'ottla import {}' with that file there.\n",
         count(committed, "record"),
         printable(&path.display().to_string()),
         shell_option("--topic", topic),

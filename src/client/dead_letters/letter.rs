@@ -136,7 +136,7 @@ pub enum Obstacle {
     NoSource(TopicPartition),
     #[error("its source {0} has no leader now; try again later")]
     Leaderless(TopicPartition),
-    #[error("that takes the right {right} on its source topic '{topic}'")]
+    #[error("that requires the permission {right} on its source topic '{topic}'")]
     Forbidden { right: &'static str, topic: TopicName },
     #[error(
         "it has only headers, and the original at offset {1} of {0} is gone; with \

@@ -178,7 +178,7 @@ fn bind_controller_listener(
     port
 }
 
-/// Gives the controller's listener a protocol. Nodes sign in there as they do at each other's brokers: with access rules they must
+/// Gives the controller's listener a protocol. Nodes sign in there as they do at each other's brokers: with ACLs they must
 /// be somebody, and a port that others reach must be no way around the brokers' passwords.
 fn secure_controller_listener(settings: &mut Settings<'_>, controller: &str, is_alone: bool) {
     let is_guarded = !is_alone || settings.get(AUTHORIZER).is_some();

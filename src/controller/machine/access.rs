@@ -1,4 +1,4 @@
-//! Changes of access rules, credentials and quotas. What a request says was checked by the broker that
+//! Changes of ACLs, credentials and quotas. What a request says was checked by the broker that
 //! received it; here only what depends on the present state is.
 
 use std::collections::BTreeSet;

@@ -223,7 +223,7 @@ pub struct OwnMove {
     pub cause: Cause,
 }
 
-/// A change of access rules, credentials, quotas or delegation tokens.
+/// A change of ACLs, credentials, quotas or delegation tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AlterAccess {
     /// Adds rules; those that are there already change nothing.

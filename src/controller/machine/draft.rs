@@ -84,7 +84,7 @@ impl Draft {
         })
     }
 
-    /// Adds changes of who may do what, each valid by itself.
+    /// Adds changes of ACLs, users or quotas, each valid by itself.
     pub(super) fn push_access(&mut self, records: impl Iterator<Item = AccessRecord>) {
         for (index, record) in records.enumerate() {
             if index > 0 && index % ACCESS_CHANGES_IN_ENTRY == 0 {

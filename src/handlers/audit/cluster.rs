@@ -97,7 +97,7 @@ impl Audited for RestoreClusterRequest {
 
     fn record(&self, response: Option<&Self::Response>, recorder: &mut Recorder) {
         let action = if self.hands_over {
-            (Update, "take over the objects of")
+            (Update, "take ownership of the objects of")
         } else {
             (Create, "restore")
         };

@@ -37,7 +37,7 @@ pub(super) fn identify<'a>(
     Ok((group, member))
 }
 
-/// The user to whom leases belong. Without access rules all users are one.
+/// The user to whom leases belong. Without ACLs all users are one.
 pub(super) fn principal(rights: Option<&Rights>) -> &str {
     rights.map_or("", Rights::principal)
 }

@@ -181,14 +181,14 @@ async fn plan(
     }
 }
 
-/// Fails while partitions are getting other replicas: a plan would count on what may yet be cancelled.
+/// Fails while partitions are being reassigned: a plan would count on what may yet be cancelled.
 pub(super) fn check_idle(layout: &Layout) -> Result<(), ApiError> {
     match layout.reassigned().count() {
         0 => Ok(()),
         count => Err(ApiError::kafka(
             ErrorCode::ReassignmentInProgress,
             format!(
-                "{count} partitions are still getting other replicas; wait until they have them, or cancel \
+                "{count} partitions are still being reassigned; wait until that is done, or cancel \
                  that first"
             ),
         )),

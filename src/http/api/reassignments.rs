@@ -108,7 +108,7 @@ pub(super) async fn show(
     })
 }
 
-/// The copying for each partition that is getting other replicas; none if its size is unknown.
+/// The copying for each partition that is being reassigned; none if its size is unknown.
 fn copies(layout: &Layout, sizes: &LogSizes) -> BTreeMap<TopicPartition, Option<Copying>> {
     let copying = |(name, held): (&TopicPartition, &Held)| {
         let size = |node| sizes.log(node, &name.topic, name.partition);
@@ -380,7 +380,7 @@ fn check_limiting<'a>(
 }
 
 fn nothing_moves() -> ApiError {
-    ApiError::kafka(ErrorCode::NoReassignmentInProgress, "no partition is getting other replicas")
+    ApiError::kafka(ErrorCode::NoReassignmentInProgress, "no partition is being reassigned")
 }
 
 /// Cancels all ongoing reassignments: their partitions keep the original replicas. Completed ones are not rolled back.
@@ -415,7 +415,7 @@ async fn take_back(node: &Node, rights: &UserRights) -> Result<Outcome, ApiError
     Ok(outcome(back.len(), refused))
 }
 
-/// Takes the limit away once no partition is getting other replicas. If this node stops before, the limit stays,
+/// Takes the limit away once no partition is being reassigned. If this node stops before, the limit stays,
 /// and `show` tells it.
 fn end_limit_later(node: &Arc<Node>, rights: UserRights, topics: BTreeSet<String>) {
     let node = Arc::clone(node);

@@ -100,7 +100,7 @@ impl Seen {
                 let free_mb = disk.usable_bytes as f64 / 1e6;
                 return Some(Attention::of_broker(node, format!(
                     "Broker {node} is full: it has {free_mb:.1} MB left for {path} and takes no records there. \
-                     Others lead what they have, too. Delete records or topics, shorten retention or add room."
+                     Its leaders move to other in-sync replicas. Delete records or topics, shorten retention or add disk space."
                 )));
             }
             let is_nearly_full = disk.usable_bytes < disk.total_bytes / 100 * ROOM_PERCENT;
@@ -108,7 +108,7 @@ impl Seen {
                 let free_gb = disk.usable_bytes as f64 / 1e9;
                 warning(format!(
                     "Broker {node} has {free_gb:.1} GB left for {path}: once that is full, nothing can \
-                     be written to its logs there. Shorten retention, add room or move replicas."
+                     be written to its logs there. Shorten retention, add disk space or move replicas."
                 ))
             })
         }));

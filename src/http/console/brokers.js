@@ -90,7 +90,7 @@ function spare({ node_id: node, state: is, arriving, is_controller: isController
       : ' If it is to stay, “Balance” gives it its share.');
   }
   return say(`Broker ${node} has no partitions, but it is also one of the ${plural(controllers.length, 'controller')}.`,
-    disks, ' Before you switch it off, take its vote: ', command(`ottla metadata-quorum remove-controller --controller-id ${node}`));
+    disks, ' Before you shut it down, remove it from the voters: ', command(`ottla metadata-quorum remove-controller --controller-id ${node}`));
 }
 
 /** A broker that was to leave, and has not. */
@@ -104,7 +104,7 @@ function open(node, again) {
   return canChangeCluster() && h('button', {
     type: 'button',
     onclick: ({ currentTarget: button }) => cordon(node, null).then(again, (error) => button.after(problem(error))),
-  }, 'End the cordon');
+  }, 'Uncordon');
 }
 
 function balance(done) {

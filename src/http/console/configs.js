@@ -77,7 +77,7 @@ function edit(row, { path, own, start }, changed) {
   const about = row.documentation && h('p', null, row.documentation);
   const why = row.read_only ? start : !canChange() && (me.may_change_resources
     ? 'This node lets nothing be changed in its console (ottla.http.read.only).'
-    : 'That takes the right AlterConfigs.');
+    : 'That requires the permission AlterConfigs.');
   if (why) {
     ask({ title: row.name, fields: [about, h('p', null, 'Now: ', h('code', null, value(row))), h('p.hint', null, why)] });
     return;

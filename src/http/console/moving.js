@@ -105,7 +105,7 @@ function tight({ brokers, crowded }) {
     `of ${plural(crowded, 'partition')}, several get into the same rack.`);
   const gets = ({ before, after }) => after.size_bytes - before.size_bytes;
   const full = brokers.filter((broker) => broker.usable_bytes != null && gets(broker) > broker.usable_bytes)
-    .map((broker) => h('div.notice.warn', null, h('strong', null, `Broker ${broker.node_id} has too little room: `),
+    .map((broker) => h('div.notice.warn', null, h('strong', null, `Broker ${broker.node_id} has too little disk space: `),
       `it gets ${bytes(gets(broker))}, and has ${bytes(broker.usable_bytes)} left.`));
   return [beside, full];
 }
@@ -167,7 +167,7 @@ function underWay(now, again) {
   const { partitions, done_partitions: done, copied_bytes: copied, left_bytes: left, throttle, waits_for: away } = now;
   return h('div.notice.calm', { key: 'moving' },
     h('progress', { max: copied + left || 1, value: copied, 'aria-label': 'Copied' }),
-    h('span', null, h('b', null, ` ${plural(partitions, 'partition is', 'partitions are')} getting other replicas`),
+    h('span', null, h('b', null, ` ${plural(partitions, 'partition is', 'partitions are')} being reassigned`),
       done > 0 && `, ${count(done)} already have them`, `. ${remaining(now)} `,
       throttle != null && `Each broker copies at most ${bytes(throttle)}/s. `,
       away.length > 0 && h('b.bad', null, `Broker ${away.join(', ')} should get some, and is out of service: start it, or cancel. `)),
@@ -197,7 +197,7 @@ function leftOver({ throttle }, again) {
   };
   return h('div.notice.warn', { key: 'left-over' },
     h('span', null, `Nothing is moving, but copying is still limited to ${bytes(throttle)}/s for each broker. `),
-    canChangeCluster() && h('button', { type: 'button', onclick: free }, 'Take the limit away'));
+    canChangeCluster() && h('button', { type: 'button', onclick: free }, 'Remove the throttle'));
 }
 
 function changeLimit({ throttle }, done) {
@@ -205,7 +205,7 @@ function changeLimit({ throttle }, done) {
     type: 'number', min: 0.001, step: 'any', placeholder: 'no limit', autofocus: true, value: throttle == null ? '' : throttle / MB,
   });
   ask({
-    title: 'Limit the copying', action: 'Save',
+    title: 'Throttle the reassignment', action: 'Save',
     fields: [field('Limit for each broker, in MB/s', speed, 'Leave it empty for no limit.')],
     submit: async () => {
       await patch(['reassignments'], { throttle: speed.value ? Math.round(Number(speed.value) * MB) : null });

@@ -15,7 +15,7 @@ export function problem(error, again) {
 }
 
 /** Stands for what the user may not see. */
-export const needs = (right) => problem({ code: 'NOT_ALLOWED', message: `that takes the right ${right}` });
+export const needs = (right) => problem({ code: 'NOT_ALLOWED', message: `that requires the permission ${right}` });
 
 /** A place with nothing in it, and what to do about that. */
 export function empty(title, ...more) {

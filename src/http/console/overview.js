@@ -135,7 +135,7 @@ function partitions({ partitions: counts }) {
       h('b', null, count(value)),
       value && only ? h('a', { href: link(['topics'], { only }) }, name) : h('span', null, name))),
     counts.reassigned > 0 && h('div.number', { 'data-live': true },
-      h('b', null, count(counts.reassigned)), h('a', { href: link(['cluster']) }, 'Getting other replicas')),
+      h('b', null, count(counts.reassigned)), h('a', { href: link(['cluster']) }, 'Being reassigned')),
   ];
 }
 

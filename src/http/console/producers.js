@@ -38,7 +38,7 @@ export function producers(topic, signal) {
   return {
     element: h('section', null,
       h('p.hint', null, 'Idempotent and transactional producers, until producer.id.expiration.ms after their last message. '
-        + 'Readers of committed messages wait at the first open transaction.'),
+        + 'read_committed consumers wait at the first open transaction.'),
       missing, alert, list.element),
   };
 }

@@ -28,7 +28,7 @@ export function readers(topic, signal) {
   fresh(['topics', topic, 'transactions'], {
     signal, alert: waiting, every: 5000,
     show: (answer) => draw(waiting, answer.transactions.length > 0 && h('div.notice', null,
-      h('strong', null, 'Readers of committed messages wait'),
+      h('strong', null, 'read_committed consumers wait'),
       h('ul', null, answer.transactions.map((transaction) => h('li', null, transaction.explanation))))),
   });
   return {

@@ -116,7 +116,7 @@ export function sleepers(queue, query, signal) {
     try {
       const answer = await get(['queues', queue, 'sleepers', name, index, at], {}, ended);
       draw(sleep, state(answer, (action) => changeOne(queue, action, answer.sleeper, changed)));
-      // Its content takes the right to read the topic, so it is asked for there.
+      // Its content requires the permission to read the topic, so it is asked for there.
       const page = await get(['topics', name, 'messages'], { partition: index, offset: at, limit: 1 }, ended);
       const message = page.messages.find((one) => one.offset === record.offset);
       content.append(h('div', null, message

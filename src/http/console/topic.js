@@ -138,7 +138,7 @@ function mirrored({ mirrored_from: source }) {
 function underWay({ partitions: all }) {
   const moving = all.filter((partition) => partition.adding.length + partition.removing.length > 0).length;
   return moving > 0 && h('div.notice.calm', { role: 'status' },
-    h('span', null, `${plural(moving, 'partition is', 'partitions are')} getting other replicas. `,
+    h('span', null, `${plural(moving, 'partition is', 'partitions are')} being reassigned. `,
       h('a', { href: link(['cluster']) }, 'How far that is')));
 }
 

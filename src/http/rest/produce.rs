@@ -157,7 +157,7 @@ impl Node {
         if known.is_none() && rights.require(Operation::Create, ResourceType::Topic, topic).is_err()
         {
             let message = format!(
-                "topic '{topic}' does not exist, and to create it takes the right Create on it"
+                "topic '{topic}' does not exist, and to create it requires the permission Create on it"
             );
             return Err(RestError::new(40_401, message));
         }

@@ -365,7 +365,7 @@ async fn client_certificate_authenticates_the_http_user() {
     http.hand_over(Node::of(broker.server(), Arc::clone(&broker.seams.clock)).unwrap());
     let client = ClientTls::load_after(None, &tls, 0).unwrap();
     for (path, says) in
-        [("session", "\"user\":\"ada\""), ("brokers", "that takes the right Describe")]
+        [("session", "\"user\":\"ada\""), ("brokers", "that requires the permission Describe")]
     {
         let talking = async {
             let stream = TcpNetwork.connect(&address).await.unwrap();

@@ -119,7 +119,7 @@ impl DirectoryShared {
         if is_full {
             tracing::error!(directory = %self.path.display(), "the disk is full: records are refused");
         } else {
-            tracing::info!(directory = %self.path.display(), "the disk has room again");
+            tracing::info!(directory = %self.path.display(), "the disk has free space again");
         }
         self.room.fullness.send_replace(is_full);
     }
@@ -130,7 +130,7 @@ impl DirectoryShared {
             return false;
         }
         let released = self.disk.remove_file(&self.path.join(RESERVE));
-        tracing::warn!(directory = %self.path.display(), ?released, "the last room on the disk is the reserve's");
+        tracing::warn!(directory = %self.path.display(), ?released, "only the reserved disk space is left");
         released.is_ok()
     }
 
@@ -155,7 +155,7 @@ impl LogDirectory {
     /// The room on the file system that the directory lies on.
     pub fn space(&self) -> Result<Space, StorageError> {
         let path = &self.shared.path;
-        self.shared.disk.space(path).map_err(StorageError::io("ask for the room of", path))
+        self.shared.disk.space(path).map_err(StorageError::io("read the free space of", path))
     }
 
     /// Checks how much room there is. Fails if the directory is gone, as when a disk was pulled.

@@ -286,11 +286,11 @@ impl Segment {
     }
 
     /// Reserves room for `size_bytes` on the device. It is no error if the file system cannot do
-    /// that, or has too little room: the writes will fail then.
+    /// that, or has too little disk space: the writes will fail then.
     pub fn allocate(&self, size_bytes: u64) {
         self.is_allocated.store(true, Ordering::Release);
         if let Err(error) = self.file.allocate(size_bytes) {
-            tracing::warn!(path = %self.path.display(), %error, "cannot reserve room");
+            tracing::warn!(path = %self.path.display(), %error, "cannot preallocate disk space");
         }
     }
 
@@ -300,7 +300,7 @@ impl Segment {
         if (self.is_allocated.swap(false, Ordering::AcqRel) || always)
             && let Err(error) = self.file.set_len(self.size_bytes())
         {
-            tracing::warn!(path = %self.path.display(), %error, "cannot give back reserved room");
+            tracing::warn!(path = %self.path.display(), %error, "cannot release preallocated disk space");
         }
     }
 

@@ -13,9 +13,9 @@ pub(super) fn facts(image: &Image, now: &Balancing) -> Vec<(Option<Cause>, Fact)
     let mut tell = |change: String| facts.push((None, Fact::Balance { change }));
     if now.too_many_away != before.too_many_away {
         tell(match now.too_many_away.is_empty() {
-            true => "cluster: lost replicas are made anew on other brokers again".to_owned(),
+            true => "cluster: lost replicas are re-created on other brokers again".to_owned(),
             false => format!(
-                "cluster: lost replicas are not made anew, because brokers {} are away at the same time",
+                "cluster: lost replicas are not re-created, because brokers {} are away at the same time",
                 listed(&now.too_many_away)
             ),
         });

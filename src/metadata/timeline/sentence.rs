@@ -39,7 +39,7 @@ impl Event {
             Fact::TopicCreated { .. } => format!("topics created, with {partitions}"),
             Fact::TopicDeleted { .. } => format!("topics deleted, with {partitions}"),
             Fact::TopicGrown { .. } => format!("topics got {partitions} more"),
-            Fact::Access { .. } => "changes of who may do what".to_owned(),
+            Fact::Access { .. } => "changes of ACLs, users or quotas".to_owned(),
             _ => "changes of configurations".to_owned(),
         };
         let more = usize::try_from(*events).unwrap_or(usize::MAX).saturating_sub(names.len());
@@ -189,7 +189,7 @@ impl Event {
                 write!(f, ", having caught up with leader {leader}")?;
             }
             Some(Cause::IsrReported(leader)) if joined.is_empty() => {
-                write!(f, ", because leader {leader} was not followed closely enough")?;
+                write!(f, ", because of lag behind leader {leader}")?;
             }
             _ => self.because(f)?,
         }

@@ -168,7 +168,7 @@ fn broker_death_events_name_the_cause_and_the_leader_changes() {
             format!("broker 1: out of service, {because}"),
             format!("orders-0: leader 1 → 3, {because}; epoch 0 → 1; 0.41 s without a leader"),
             format!("orders-0: broker 1 left the ISR, {because}; in sync: 2, 3"),
-            "orders-1: broker 2 left the ISR, because leader 1 was not followed closely enough; \
+            "orders-1: broker 2 left the ISR, because of lag behind leader 1; \
              in sync: 1, 3"
                 .to_owned(),
         ]
@@ -190,7 +190,7 @@ fn only_events_that_a_client_requested_name_the_client() {
         [
             "controller: 1 elected again, in term 2",
             "topic orders: retention.ms default → 5, by adminclient-1 at 10.0.0.5",
-            "orders-0: broker 3 left the ISR, because leader 1 was not followed closely enough; \
+            "orders-0: broker 3 left the ISR, because of lag behind leader 1; \
              in sync: 1, 2",
         ]
     );

@@ -210,12 +210,12 @@ fn log_step(step: &BalanceStep) {
         }
         BalanceStep::IsEven => tracing::info!("partitions are spread evenly over the brokers"),
         BalanceStep::TooManyAway(brokers) if brokers.is_empty() => {
-            tracing::info!("lost replicas are made anew on other brokers again");
+            tracing::info!("lost replicas are re-created on other brokers again");
         }
         BalanceStep::TooManyAway(brokers) => {
             let brokers: Vec<NodeId> = brokers.iter().copied().collect();
             tracing::warn!(
-                "brokers {} are away at the same time: their replicas are not made anew on others; \
+                "brokers {} are away at the same time: their replicas are not re-created on others; \
                  see to the network, the power or the machines",
                 Nodes(&brokers)
             );

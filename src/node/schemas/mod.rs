@@ -124,9 +124,10 @@ impl Schemas {
     ) -> Result<ChangeResponse, RegistryError> {
         let changed = async { client?.alter_schemas(Some(&change)).await };
         let changed = changed.await.map_err(|error| match error.code() {
-            Some(ErrorCode::TopicAuthorizationFailed) => {
-                RegistryError::new(FORBIDDEN, "that takes the right Write on the Topic _schemas")
-            }
+            Some(ErrorCode::TopicAuthorizationFailed) => RegistryError::new(
+                FORBIDDEN,
+                "that requires the permission Write on the Topic _schemas",
+            ),
             _ => not_forwarded(&error),
         })?;
         // The change is made, even if this node does not know of it in time.

@@ -184,7 +184,7 @@ impl Entrances {
     fn follow(&self, config: &BrokerConfig) {
         for (name, security) in &config.security.listeners {
             if let Err(error) = self.renew(name, security) {
-                tracing::error!("{error}; its entrance stays as it was");
+                tracing::error!("{error}; the listener keeps its previous security settings");
             }
         }
     }

@@ -37,7 +37,9 @@ impl MendOutcome {
 
     pub(super) fn log_outcome(&self, log: &TopicPartition, segment: Offset) {
         match self {
-            MendOutcome::Sound => tracing::info!(%log, %segment, "a segment is sound after all"),
+            MendOutcome::Sound => {
+                tracing::info!(%log, %segment, "a segment is not corrupt after all")
+            }
             MendOutcome::Mended { fetched_bytes } => {
                 tracing::info!(%log, %segment, fetched_bytes, "a corrupt segment is repaired");
             }

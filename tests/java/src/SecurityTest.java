@@ -43,7 +43,7 @@ import org.apache.kafka.common.security.token.delegation.DelegationToken;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** A node of its own with TLS, passwords and access rules; the certificates are in key stores as keytool makes them. */
+/** A node of its own with TLS, passwords and ACLs; the certificates are in key stores as keytool makes them. */
 public class SecurityTest {
     private static final Path WORK = Path.of(System.getenv("WORK"));
     private static final int PORT = Integer.parseInt(System.getenv("FREE_PORT")) + 1;

@@ -6,7 +6,7 @@
 //! - [`producer`], [`idempotent`], [`transactional`], [`consumer`], [`member`]: write and read
 //! - [`disorder`]: writes what has to be refused; [`bookkeeper`]: commits offsets, and deletes their group
 //! - [`admin`], [`upkeep`], [`topic_churn`]: create, change and delete topics
-//! - [`schemas`]: register schemas; [`rules`]: makes and removes access rules
+//! - [`schemas`]: register schemas; [`rules`]: makes and removes ACLs
 //! - [`leader_moves`]: moves leaders; [`reassigner`]: moves replicas; [`lost_disk`]: gives a disk up
 //! - [`feature_levels`]: raises features, and lowers them; [`voters`]: changes the quorum
 //! - [`producer_ids`]: asks for producer ids; [`table`]: writes and deletes the keys of a compacted topic

@@ -53,7 +53,7 @@ pub struct Plan {
     pub reassigns: bool,
     /// The longest pause between two such requests.
     pub reassign_pause_ms: u64,
-    /// True if a client makes and removes access rules.
+    /// True if a client makes and removes ACLs.
     pub rules: bool,
     /// True if a client changes the quorum's voters.
     pub votes: bool,

@@ -1,4 +1,4 @@
-//! An administrator who makes and removes access rules. Once a broker has acknowledged a rule, it has to
+//! An administrator who makes and removes ACLs. Once a broker has acknowledged a rule, it has to
 //! hold there: whatever fails, the broker may do nothing against it any more.
 
 use std::time::Duration;

@@ -1,11 +1,11 @@
-//! Bugs of access rules.
+//! Bugs of ACLs.
 
 use super::Bug;
 
 pub const BUGS: &[Bug] = &[
     Bug {
         name: "snapshots-without-rules",
-        breaks: "a node that begins with a snapshot does not know the access rules in it",
+        breaks: "a node that begins with a snapshot does not know the ACLs in it",
         edits: &[(
             "src/metadata/access.rs",
             "            self.acls.iter().map(|acl| AccessRecord::Acl {",

@@ -7,7 +7,7 @@
 //! - [`serving`]: answers to clients; producers, groups and topics
 //! - [`transactions`]: transactions, and those who read them
 //! - [`schemas`]: the schema registry
-//! - [`access`]: access rules; [`reassigning`]: reassignments
+//! - [`access`]: ACLs; [`reassigning`]: reassignments
 //! - [`takeover`]: Kafka's directories, and the way back; [`mirroring`]: a move from a running cluster
 //! - [`queues`]: share groups; [`sleepers`]: their delays, back-off and order of keys
 //! - [`tiering`]: tiered storage; [`streams`]: streams groups; [`disasters`]: restores and reversals

@@ -18,7 +18,7 @@ use ottla_types::{Monotonic, NodeId, TopicPartition};
 pub struct Patience {
     /// For how long nothing may have happened before partitions are spread anew.
     pub calm: Duration,
-    /// For how long a broker is away before its replicas are made anew.
+    /// For how long a broker is away before its replicas are re-created.
     pub away: Duration,
 }
 

@@ -11,7 +11,7 @@
 //! - `features`: feature levels are raised and lowered
 //! - `mirrors`: mirrors and promotions; `tiering`: tiered topics and their feature
 //! - `remote_topic`: what may be done to `__remote_log_metadata`
-//! - `access`: access rules; `tokens`: delegation tokens
+//! - `access`: ACLs; `tokens`: delegation tokens
 //! - `random`: seeded histories
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]

@@ -132,7 +132,8 @@ async fn differences(served: &Served, user: &str, leader: &str) -> Vec<String> {
         for request in requests.split_whitespace() {
             denied.extend(kafka.send(request).await.is_denied.then_some(request));
         }
-        let names_acl = response.contains("that takes the right ") || response.contains(HIDDEN);
+        let names_acl =
+            response.contains("that requires the permission ") || response.contains(HIDDEN);
         let is_same = match denied.is_empty() {
             true => status.to_string() == success && !response.contains(r#""error_code":403"#),
             false => status == 403 && names_acl,
