@@ -35,7 +35,7 @@ async fn after_failover() -> (Side, Side) {
 async fn reverse_without_aborting(east: &Side, west: &Side, topic_id: TopicId) {
     let cluster_id = west.node.server().controller().metadata().image().cluster_id.clone().unwrap();
     let mirror = Mirror {
-        cluster_id,
+        cluster_id: cluster_id.to_string(),
         connection: SourceConnection {
             bootstrap_servers: WEST.to_owned(),
             properties: [].into(),
