@@ -400,6 +400,7 @@ async fn rule_reversal_commit_waits_while_its_records_are_open_or_its_marker_is_
         turn: 1,
         truncations: Arc::default(),
     };
+    set_phase(&cluster, MirrorPhase::Mirroring);
     cluster.controller.record(MetadataRecord::Mirror(reversed));
     enter(&cluster, 1, MirrorPhase::Mirroring).await;
     assert_eq!(commit(8).unwrap_err().code, ErrorCode::ConcurrentTransactions);
