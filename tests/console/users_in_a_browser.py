@@ -77,7 +77,7 @@ def main() -> None:
         # Who may see nothing is told so.
         signs_in(one, "ada", "ada-secret")
         one.sees("#leave", "Log out ada")
-        one.sees("main", "right Describe on the Cluster")
+        one.sees("main", "permission Describe on the Cluster")
         # The browser notes each refusal, as it should.
         one.troubles = [trouble for trouble in one.troubles if "401" not in trouble and "403" not in trouble]
         one.expect_no_trouble("the console of a closed node")

@@ -77,12 +77,12 @@ async fn letters_are_read_and_sent_back_with_the_users_rights() {
     let search = format!("{LIST}?query=salary");
     let one = |letter| json!({"letter": letter, "execute": true});
     for (user, request, body, status, says) in [
-        ("viewer", LIST, Value::Null, 403, "right Read on the Topic dlq.t"),
-        ("clerk", LIST, Value::Null, 200, "right Read on its source topic 't'"),
+        ("viewer", LIST, Value::Null, 403, "permission Read on the Topic dlq.t"),
+        ("clerk", LIST, Value::Null, 200, "permission Read on its source topic 't'"),
         ("clerk", search.as_str(), Value::Null, 200, r#""letters":[]"#),
-        ("clerk", REDRIVE, one("0:0"), 403, "right Create on the Topic dlq.t.ottla-redriven"),
+        ("clerk", REDRIVE, one("0:0"), 403, "permission Create on the Topic dlq.t.ottla-redriven"),
         ("reader", search.as_str(), Value::Null, 200, r#""value":{"text":"salary"}"#),
-        ("reader", REDRIVE, one("0:0"), 200, "right Write on its source topic 't'"),
+        ("reader", REDRIVE, one("0:0"), 200, "permission Write on its source topic 't'"),
         ("admin", REDRIVE, one("0:1"), 200, "in a loop"),
         ("admin", REDRIVE, one("0:2"), 200, "missing-0 does not exist"),
         ("admin", REDRIVE, one("0:3"), 200, "internal topic"),

@@ -97,7 +97,7 @@ impl Loss {
     async fn befall(self, served: &Served, user: &str) -> String {
         if let Loss::Denied(operation, kind, name) = self {
             served.with_acls(user, Permission::Deny, &[(operation, kind, name)]).await;
-            return format!("right {} on the {} {name}", operation.title(), kind.title());
+            return format!("permission {} on the {} {name}", operation.title(), kind.title());
         }
         let mechanism = Mechanism::ScramSha256.scram_code().unwrap();
         let deletions = vec![ScramCredentialDeletion { name: user.into(), mechanism }];

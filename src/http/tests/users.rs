@@ -115,13 +115,19 @@ async fn http_requests_are_authorized_by_acls() {
         (&strange, "GET /api/v1/topics", "", 401, "NOT_SIGNED_IN"),
         (&wrong, "GET /api/v1/topics", "", 401, "NOT_SIGNED_IN"),
         (&viewer, "GET /api/v1/topics", "", 200, "["),
-        (&viewer, "POST /api/v1/topics", topic, 403, "right Create on the Topic orders"),
+        (&viewer, "POST /api/v1/topics", topic, 403, "permission Create on the Topic orders"),
         (&viewer, "GET /api/v1/plans/balance", "", 200, "moves"),
-        (&viewer, "DELETE /api/v1/reassignments", "", 403, "right Alter on the Cluster"),
-        (&viewer, "DELETE /api/v1/brokers/1", "", 403, "right Alter on the Cluster"),
-        (&shop, "GET /api/v1/brokers", "", 403, "right Describe on the Cluster"),
+        (&viewer, "DELETE /api/v1/reassignments", "", 403, "permission Alter on the Cluster"),
+        (&viewer, "DELETE /api/v1/brokers/1", "", 403, "permission Alter on the Cluster"),
+        (&shop, "GET /api/v1/brokers", "", 403, "permission Describe on the Cluster"),
         (&admin, "POST /api/v1/topics", topic, 201, "orders"),
-        (&viewer, "GET /api/v1/topics/orders/messages", "", 403, "right Read on the Topic orders"),
+        (
+            &viewer,
+            "GET /api/v1/topics/orders/messages",
+            "",
+            403,
+            "permission Read on the Topic orders",
+        ),
         (&shop, "POST /topics/orders", record, 200, "\"offset\":0"),
         (&shop, "POST /topics/parcels", record, 403, "\"error_code\":403"),
         (&viewer, "GET /subjects", "", 403, "\"error_code\":403"),
@@ -192,7 +198,7 @@ async fn consumer_instance_gives_no_record_of_a_denied_topic() {
     let subscribe = "POST /consumers/g/instances/i/subscription";
     let assign = "POST /consumers/g/instances/i/assignments";
     let read = "GET /consumers/g/instances/i/records?timeout=30000";
-    let denied = "right Read on the Topic pay";
+    let denied = "permission Read on the Topic pay";
     let dialogue = [
         ("ada", "POST /consumers/g", new, 200, ""),
         ("ada", subscribe, r#"{"topics": ["news", "pay"]}"#, 403, denied),
@@ -274,7 +280,7 @@ async fn denial_names_the_missing_acl() {
         ("ops", "POST /api/v1/queues/hr/sleepers", wake, 403, "Read on the Group hr"),
         ("ops", "DELETE /api/v1/groups/hr", "", 403, "Delete on the Group hr"),
         ("bob", "POST /topics/news", with_schema, 403, "Write on the Topic _schemas"),
-        ("bob", "POST /topics/absent", r#"{"records": [{"value": 1}]}"#, 404, "right Create"),
+        ("bob", "POST /topics/absent", r#"{"records": [{"value": 1}]}"#, 404, "permission Create"),
         ("bob", "GET /api/v1/cluster", "", 200, r#""topics":1,"#),
     ];
     talk_as_users(&served, &dialogue).await;
