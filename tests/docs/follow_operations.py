@@ -108,6 +108,9 @@ def share_group_lag(here: Machines) -> None:
     here.run("ottla configs --alter --group workers --add-config share.auto.offset.reset=earliest")
     here.run("ottla console-share-consumer --topic orders --group workers --max-messages 1")
     here.run_until(TROUBLE.line("ottla share-groups --describe"), "LOST")
+    here.run_until(PAGE.line("ottla share-groups --delete") + " --group workers", "successful")
+    here.run(PAGE.line("ottla configs --alter --group NAME").replace("NAME", "workers").replace("KEY", "share.auto.offset.reset"))
+    here.run_until("ottla configs --describe --group workers", without="share.auto.offset.reset")
 
 
 def too_few_replicas_in_sync(here: Machines) -> None:
@@ -344,8 +347,10 @@ PAGE.assert_all_followed(
     "./scripts/docker-base-images.sh", "export OTTLA_BUILD_IMAGE", "ottla topics --describe",
     # tests/cluster/mirror.rs has a second cluster to mirror.
     "ottla mirror",
+    # tests/tiering has a store to restore from.
+    "ottla restore",
     # Only named.
     "ottla features disable --feature ottla.mirror.version", "ottla features disable --feature ottla.remote.version", "ottla topics --create",
 )
 # Only named.
-TROUBLE.assert_all_followed("ottla mirror promote", "ottla delete-records", "ottla dump-log")
+TROUBLE.assert_all_followed("ottla mirror promote", "ottla delete-records", "ottla dump-log", "ottla takeover --discard")

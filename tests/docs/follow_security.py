@@ -9,7 +9,7 @@ from waiting import until
 
 PAGE, METRICS = Page("security.md"), Page("metrics.md")
 SECURED_NODE = PAGE.block("process.roles=")
-CLIENT = PAGE.block("security.protocol=SASL_SSL")
+CLIENT = PAGE.block("security.protocol=SASL_SSL\nssl.truststore")
 REFUSED = "AUTHORIZATION_FAILED"
 
 
@@ -196,6 +196,8 @@ follow(
 PAGE.assert_all_followed(
     # These take an issuer of tokens. The tests of src/net/secure have one.
     "sasl.mechanism=OAUTHBEARER", "sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.", "sasl.oauthbearer.",
+    # These take Amazon MSK. The tests of src/net/secure have a stand-in.
+    "sasl.mechanism=AWS_MSK_IAM", "sasl.jaas.config=software.amazon.",
     # These take a provider. tests/console/single_sign_on_in_a_browser.py has one.
     "ottla.http.oidc.", "ottla.http.host.names=", "ottla acls --add --allow-principal User:ada@example.com",
     # This takes brokers that are no controllers. tests/cluster/outages.rs has them.
