@@ -17,6 +17,7 @@
 //! - `memory_catalog`: a catalog in memory that loses unflushed changes in a crash
 //! - `countdown`: counts operations up to an injected failure, for the disk and the catalog in memory
 //! - `offload`: threads for blocking work; `unused_memory`: idle threads give freed memory back
+//! - `held_offload`: holds such work up, for tests
 //! - `share`: blocking work on many items, by several threads
 //! - `text_file`: files that users write; `config_providers`: values that stand in others
 
@@ -28,6 +29,8 @@ mod contract_tests;
 mod countdown;
 mod disk;
 mod file_disk;
+#[cfg(any(test, feature = "testing"))]
+mod held_offload;
 mod large_batch;
 mod linked_file;
 mod memory_catalog;

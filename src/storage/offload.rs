@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use super::unused_memory;
 
 /// A piece of blocking work.
-type Job = Box<dyn FnOnce() + Send>;
+pub(super) type Job = Box<dyn FnOnce() + Send>;
 
 /// Runs blocking work outside of the async workers.
 pub trait Offload: Send + Sync + fmt::Debug {

@@ -1,4 +1,4 @@
-//! Opens a catalog again, for tests.
+//! Opens a catalog again, and holds up jobs, for tests.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 use std::path::Path;
@@ -7,6 +7,8 @@ use std::time::Duration;
 use crate::{CatalogError, SledCatalog};
 use ottla_types::Clock;
 use ottla_types::clock::SystemClock;
+
+pub use crate::held_offload::{Held, HeldOffload};
 
 /// Opens a catalog that may just have been dropped: sled closes its file on a separate thread, a moment
 /// after that.

@@ -3,8 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
-
 use super::mirrors::{Side, mirror};
 use super::world::{Node, seams};
 use ottla_client::mirrors::Promotion;
@@ -13,7 +11,8 @@ use ottla_node::schemas::Decider;
 use ottla_node::seams::Seams;
 use ottla_record::BatchBuilder;
 use ottla_schema::registry::Change;
-use ottla_storage::{MemoryDisk, Offload, ThreadOffload};
+use ottla_storage::testing::{Held, HeldOffload};
+use ottla_storage::{MemoryDisk, ThreadOffload};
 use ottla_types::testing::until;
 use ottla_types::{Offset, TopicPartition};
 
@@ -74,31 +73,10 @@ async fn with_flush_messages_1_a_known_schema_is_acknowledged_only_after_the_syn
     node.stop().await;
 }
 
-type Job = Box<dyn FnOnce() + Send>;
-
-/// Keeps jobs while it has a list for them, and runs all others at once.
-#[derive(Default)]
-struct KeptJobs(Mutex<Option<Vec<Job>>>);
-
-impl Offload for KeptJobs {
-    fn run(&self, job: Job) {
-        if let Some(kept) = &mut *self.0.lock() {
-            return kept.push(job);
-        }
-        job();
-    }
-}
-
-impl std::fmt::Debug for KeptJobs {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("KeptJobs")
-    }
-}
-
 #[tokio::test]
 async fn schema_that_was_decided_before_a_forced_promotion_is_not_written_after_it() {
-    let (switch, offload) = (Arc::default(), Arc::<KeptJobs>::default());
-    let seams = Seams { offload: Arc::<KeptJobs>::clone(&offload), ..Side::seams(&switch, "1") };
+    let (switch, offload) = (Arc::default(), Arc::<HeldOffload>::default());
+    let seams = Seams { offload: Arc::<HeldOffload>::clone(&offload), ..Side::seams(&switch, "1") };
     let here = Side::start_on(seams, &switch, "1", "").await;
     let source = Side::start(&switch, "2", "").await;
     source.node.server().schemas().change(registration("known-value")).await.unwrap();
@@ -112,9 +90,9 @@ async fn schema_that_was_decided_before_a_forced_promotion_is_not_written_after_
         Decider::new(Arc::clone(schemas), Arc::clone(replicas), here.node.seams.clock.clone());
     let mut late = Box::pin(decider.decide(registration("late-value")));
     // No other task runs between these lines.
-    *offload.0.lock() = Some(Vec::new());
+    offload.hold(Held::All);
     assert!(futures::poll!(&mut late).is_pending());
-    let decision = offload.0.lock().take().unwrap().pop().unwrap();
+    let decision = offload.take().pop().unwrap();
     here.promote(&Promotion { is_forced: true, ..Promotion::default() }).await;
     decision();
     let refusal = late.await.unwrap().0.unwrap_err();

@@ -17,8 +17,8 @@ use ottla_protocol::messages::create_topics::{CreatableTopic, CreateTopicsReques
 use ottla_protocol::messages::describe_groups::DescribeGroupsRequest;
 use ottla_protocol::messages::find_coordinator::FindCoordinatorRequest;
 use ottla_protocol::messages::init_producer_id::InitProducerIdRequest;
-use ottla_storage::Offload;
-use ottla_types::{ErrorCode, watch};
+use ottla_storage::testing::{Held, HeldOffload};
+use ottla_types::ErrorCode;
 
 const OF_COORDINATORS: [ApiKey; 27] = [
     ApiKey::JoinGroup,
@@ -50,33 +50,18 @@ const OF_COORDINATORS: [ApiKey; 27] = [
     ApiKey::DescribeTransactions,
 ];
 
-/// Runs no job while it is held, like a slow disk.
-#[derive(Debug)]
-struct HeldOffload(watch::Receiver<bool>);
-
-impl Offload for HeldOffload {
-    fn run(&self, job: Box<dyn FnOnce() + Send>) {
-        let mut is_held = self.0.clone();
-        tokio::spawn(async move {
-            if is_held.wait_for(|is_held| !is_held).await.is_ok() {
-                job();
-            }
-        });
-    }
-}
-
 /// A node with the topic `t`. It has named itself as coordinator, but cannot make the logs yet.
 struct JustNamed {
     node: Node,
     connection: Connection,
     topic_id: uuid::Uuid,
-    is_held: watch::Sender<bool>,
+    disk_work: Arc<HeldOffload>,
 }
 
 impl JustNamed {
     async fn start() -> JustNamed {
-        let (is_held, receiver) = watch::channel(false);
-        let offload = Arc::new(HeldOffload(receiver));
+        let disk_work = Arc::<HeldOffload>::default();
+        let offload = Arc::<HeldOffload>::clone(&disk_work);
         let few = "offsets.topic.num.partitions=3\ntransaction.state.log.num.partitions=3\n";
         let node = Node::start_with(Seams { offload, ..seams() }, few).await;
         let connection = node.connect().await;
@@ -88,19 +73,19 @@ impl JustNamed {
         }];
         let created = connection.call(&CreateTopicsRequest { topics, ..Default::default() }).await;
         let topic_id = created.unwrap().topics[0].topic_id;
-        is_held.send_replace(true);
+        disk_work.hold(Held::All);
         for key_type in [0, 1] {
             let coordinator_keys = vec!["g".into()];
             let find = FindCoordinatorRequest { key_type, coordinator_keys, ..Default::default() };
             assert_eq!(connection.call(&find).await.unwrap().coordinators[0].error_code, 0);
         }
-        JustNamed { node, connection, topic_id, is_held }
+        JustNamed { node, connection, topic_id, disk_work }
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn every_api_of_a_new_coordinator_waits_for_its_takeover() {
-    let JustNamed { node, topic_id, is_held, .. } = JustNamed::start().await;
+    let JustNamed { node, topic_id, disk_work, .. } = JustNamed::start().await;
     let mut exchanges = Exchanges::default();
     requests::fill(&mut exchanges, topic_id);
     let mut requested = Vec::new();
@@ -116,7 +101,7 @@ async fn every_api_of_a_new_coordinator_waits_for_its_takeover() {
     for (api, version, answer) in &requested {
         assert!(!answer.is_finished(), "{api:?} {version} has not waited");
     }
-    is_held.send_replace(false);
+    disk_work.release();
     for (api, version, answer) in requested {
         let errors = answer.await.unwrap().unwrap();
         let is_refused = errors.iter().any(|code| STARTING.contains(code));
@@ -127,7 +112,7 @@ async fn every_api_of_a_new_coordinator_waits_for_its_takeover() {
 
 #[tokio::test(start_paused = true)]
 async fn long_takeover_delays_a_connection_once_and_no_idempotent_producer() {
-    let JustNamed { node, connection, is_held, .. } = JustNamed::start().await;
+    let JustNamed { node, connection, disk_work, .. } = JustNamed::start().await;
     let began = Instant::now();
     let idempotent = InitProducerIdRequest { transactional_id: None, ..Default::default() };
     assert_eq!(connection.call(&idempotent).await.unwrap().error_code, 0);
@@ -140,7 +125,7 @@ async fn long_takeover_delays_a_connection_once_and_no_idempotent_producer() {
     }
     let waited = began.elapsed();
     assert!((TAKEOVER_WAIT..TAKEOVER_WAIT * 2).contains(&waited), "{waited:?}");
-    is_held.send_replace(false);
+    disk_work.release();
     node.stop().await;
 }
 

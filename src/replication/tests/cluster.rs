@@ -12,7 +12,6 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use super::held_offload::HeldOffload;
 use super::service::{Fetches, ReplicaService};
 use crate::Session;
 use crate::leader::IsrConfirmed;
@@ -30,6 +29,7 @@ use ottla_metadata::{
 use ottla_net::server::{Class, Server, ServerLimits};
 use ottla_net::{HostPort, Network, TcpNetwork};
 use ottla_record::{BatchBuilder, Record, batches};
+use ottla_storage::testing::HeldOffload;
 use ottla_storage::{BoundedDisk, Catalog, MemoryCatalog, MemoryDisk};
 use ottla_topic_config::TopicConfig;
 use ottla_types::clock::SystemClock;

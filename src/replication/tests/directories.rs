@@ -5,8 +5,8 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use super::cluster::{Cluster, batch, eventually, orders, records, settings};
-use super::held_offload::Held;
 use ottla_storage::Disk;
+use ottla_storage::testing::Held;
 use ottla_topic_config::TopicConfig;
 use ottla_types::{DirectoryId, ErrorCode, Offset, TimestampMs, TopicId, TopicPartition};
 

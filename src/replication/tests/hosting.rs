@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cluster::{Cluster, batch, eventually, idempotent, orders, settings};
-use super::held_offload::Held;
 use crate::throttle::ThrottledReplicas;
 use ottla_log::{AppendOrigin, LogOwner};
 use ottla_storage::Disk;
+use ottla_storage::testing::Held;
 use ottla_topic_config::TopicConfig;
 use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicId, TopicPartition};
 

@@ -9,7 +9,7 @@
 //! - `leading`: changes of leader, divergence, deposed leaders
 //! - `outages`: leaders without a controller
 //! - `reading`: long polls, offsets, follower reads
-//! - `slow_disk`: no commit waits for the disk work of others; `held_offload` holds that work up
+//! - `slow_disk`: no commit waits for the disk work of others
 //! - `without_room`: full disks
 //! - `mending`: bit rot, found and mended
 //! - `tombstones`: replicas that come too late for them; `lost_basis`: compacted logs after an election that loses records
@@ -26,7 +26,6 @@ mod cuts;
 mod damaged_files;
 mod deleting;
 mod directories;
-mod held_offload;
 mod hosting;
 mod leading;
 mod lost_basis;

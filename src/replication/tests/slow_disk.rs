@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cluster::{Cluster, batch, eventually, orders, settings};
-use super::held_offload::Held;
 use super::reading::{consumer, wanted};
 use crate::{FetchPartition, FetchSpec, Isolation, ListOffset, ListOffsetCaller};
 use ottla_log::{AppendOrigin, UNPACKED_ON_WORKER_BYTES};
 use ottla_record::{BatchBuilder, Compression};
+use ottla_storage::testing::Held;
 use ottla_types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
 async fn commits_go_on(cluster: &Cluster) {

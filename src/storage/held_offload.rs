@@ -1,14 +1,12 @@
-//! An offload whose jobs can be held up, as by a slow disk.
+//! An offload whose jobs can be held up, as by a slow disk. For tests.
 
 use parking_lot::Mutex;
 
-use ottla_storage::Offload;
-
-type Job = Box<dyn FnOnce() + Send>;
+use crate::offload::{Job, Offload};
 
 /// The jobs that are held up.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Held {
+pub enum Held {
     #[default]
     Nothing,
     Bulk,
@@ -17,21 +15,25 @@ pub(super) enum Held {
 
 /// Runs each job at once on the caller's thread, unless it is held up.
 #[derive(Default)]
-pub(super) struct HeldOffload(Mutex<(Held, Vec<Job>)>);
+pub struct HeldOffload(Mutex<(Held, Vec<Job>)>);
 
 impl HeldOffload {
-    pub(super) fn hold(&self, held: Held) {
+    pub fn hold(&self, held: Held) {
         self.0.lock().0 = held;
     }
 
-    pub(super) fn held_jobs(&self) -> usize {
+    pub fn held_jobs(&self) -> usize {
         self.0.lock().1.len()
     }
 
     /// Runs the jobs that were held up, and holds no more.
-    pub(super) fn release(&self) {
-        let (_, jobs) = std::mem::take(&mut *self.0.lock());
-        jobs.into_iter().for_each(|job| job());
+    pub fn release(&self) {
+        self.take().into_iter().for_each(|job| job());
+    }
+
+    /// Returns the jobs that were held up, and holds no more.
+    pub fn take(&self) -> Vec<Job> {
+        std::mem::take(&mut *self.0.lock()).1
     }
 
     fn run_unless(&self, is_held: impl FnOnce(Held) -> bool, job: Job) {
