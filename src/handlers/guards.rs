@@ -132,9 +132,11 @@ pub(super) fn topic_refusal(rights: &Rights, name: &str, id: Uuid) -> ErrorCode 
 pub(super) fn denial<R: Guarded>(code: ErrorCode) -> String {
     let (message, (operation, resource_type)) = (code.message(), R::NEEDS[0][0]);
     match R::API.is_ottlas_own() {
-        true => {
-            format!("{message} The request needs the ACL {operation:?} on the {resource_type:?}.")
-        }
+        true => format!(
+            "{message} The request needs the ACL {} on the {}.",
+            operation.title(),
+            resource_type.title()
+        ),
         false => message.to_owned(),
     }
 }

@@ -137,7 +137,8 @@ fn leftovers(logs: &RemoteLogs) -> Vec<String> {
         }
         if log.diverged_objects > 0 {
             let objects = objects(log.diverged_objects);
-            sentences.push(format!("{name}: {objects} not read, as after an unclean election"));
+            let cause = "as after an unclean election or a failback";
+            sentences.push(format!("{name}: {objects} not read, {cause}"));
         }
     }
     sentences

@@ -27,7 +27,7 @@ pub(super) fn start(
     if image.feature_level(MIRROR_VERSION) < STANDBYS_ARE_STORED {
         if let Some(why) = lacking_node(situation, MIRROR_VERSION, STANDBYS_ARE_STORED) {
             let message = format!(
-                "A standby needs {MIRROR_VERSION}={STANDBYS_ARE_STORED} on every node. {why}."
+                "A standby or a failback needs {MIRROR_VERSION}={STANDBYS_ARE_STORED} on every node. {why}."
             );
             return Err(ControllerRefusal::new(ErrorCode::UnsupportedVersion, message));
         }
