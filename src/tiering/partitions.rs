@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use super::cache::ChunkCache;
 use super::context::{TieringContext, TieringParts};
 use super::leader::{Progress, RemoteLeader};
-use super::manifest::ManifestWriter;
+use super::manifest::{self, ManifestWriter};
 use super::view::RemoteView;
 use super::{deleted_topics, owner, restore};
 use ottla_coordinator::remote_coordinator::RemoteCoordinator;
@@ -53,6 +53,11 @@ impl Tiering {
     /// The time since the last manifest was written; none unless this broker is the one to write it.
     pub fn manifest_age(&self) -> Option<Duration> {
         self.manifests.age(self.context.parts.clock.monotonic())
+    }
+
+    /// Waits until the newest manifest has all truncations of reversed topics. The error is a whole explanation.
+    pub async fn await_truncations_in_manifest(&self) -> Result<(), String> {
+        manifest::await_truncations(&self.context).await
     }
 
     pub fn bucket(&self) -> &Arc<Bucket> {

@@ -246,15 +246,17 @@ def standby_drill(folder: Path) -> None:
         east.start_ottla()
         east.link.mend()
         before = soon("east to be back", lambda: (east.logs_by_partition(), east.places()))
-        said = east.reverse(west, "--standby", "--dry-run", "--save-to", folder / "only-east")
+        said = east.reverse(west, "--standby", "--save-to", folder / "refused", code=1)
+        expect_words(said, "lacks these: the user alice, producer_byte_rate of user alice, the ACL .*alice", "--allow-removal")
+        said = east.reverse(west, "--standby", "--allow-removal", "--dry-run", "--save-to", folder / "only-east")
         expect_words(said, r"orders\s+0\s+15\s+15-24\n", r"jobs\s+0\s+100\s+100-102\n", "removed here.*alice", "Nothing has changed")
-        expect_equal("logs and groups are as before the dry run", (east.logs_by_partition(), east.places()) == before, True)
+        expect_equal("logs and groups are as before the refusal and the dry run", (east.logs_by_partition(), east.places()) == before, True)
         expect_equal("a dry run has made the directory", (folder / "only-east").exists(), False)
         east.expect_users("alice")
         east.expect_own("orders-0", "stray-0")
 
         west.link.bytes_from_source = 0
-        expect_words(east.reverse(west, "--standby", "--save-to", folder / "only-east"), "Saved 8 records, and 2 of aborted or open", "Saved 3 records")
+        expect_words(east.reverse(west, "--standby", "--allow-removal", "--save-to", folder / "only-east"), "Saved 8 records, and 2 of aborted or open", "Saved 3 records")
         for name in east.partitions():
             east.expect_read_only(name)
         try:

@@ -40,7 +40,7 @@ use ottla_types::testing::until;
 use ottla_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TopicPartition};
 
 /// A fetch that does not wait for new records still waits for remote ones, here until the test has failed.
-const SETTINGS: &str = "ottla.remote.storage.url=s3://bucket/tests\n\
+pub(super) const SETTINGS: &str = "ottla.remote.storage.url=s3://bucket/tests\n\
     rlmm.config.remote.log.metadata.topic.num.partitions=1\n\
     rlmm.config.remote.log.metadata.topic.replication.factor=1\n\
     rlmm.config.remote.log.metadata.topic.min.isr=1\n\
@@ -58,7 +58,7 @@ struct World {
     switch: Arc<Switch>,
 }
 
-fn seams_of(host: &str, switch: &Arc<Switch>, store: &MemoryStore) -> Seams {
+pub(super) fn seams_of(host: &str, switch: &Arc<Switch>, store: &MemoryStore) -> Seams {
     let network = Arc::new(NodeNetwork { switch: Arc::clone(switch), host: host.to_owned() });
     Seams { network, store_opener: store.opener(), ..seams() }
 }

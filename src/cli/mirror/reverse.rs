@@ -14,7 +14,7 @@ use crate::findings::{list, print};
 use crate::mirror::start::StartArgs;
 use crate::table::Table;
 use ottla_client::Cluster;
-use ottla_client::mirrors::MirrorStart;
+use ottla_client::mirrors::{MirrorStart, ReverseAs};
 use ottla_protocol::own::alter_mirrors::DivergentTail;
 use ottla_types::text::{count, printable, shell_option};
 
@@ -35,6 +35,9 @@ pub(super) struct ReverseArgs {
     /// The directory for the records that only this cluster has: a file for each topic, which 'ottla import' reads
     #[arg(long, value_name = "DIR", required_unless_present = "dry_run")]
     save_to: Option<PathBuf>,
+    /// With --standby: remove the ACLs, quotas, users and group configs that the promoted cluster lacks. They are not saved
+    #[arg(long, requires = "standby")]
+    allow_removal: bool,
 }
 
 pub(super) async fn run(
@@ -55,7 +58,11 @@ pub(super) async fn run(
             .and_then(|_| fs::remove_file(partial_in(directory)))
             .with_context(|| format!("cannot write into {}", directory.display()))?;
     }
-    let (started, mut tails) = cluster.reverse_mirror(&request, args.start.standby).await?;
+    let role = match args.start.standby {
+        true => ReverseAs::Standby { allows_removal: args.allow_removal },
+        false => ReverseAs::Mirror,
+    };
+    let (started, mut tails) = cluster.reverse_mirror(&request, role).await?;
     let (topics, source) =
         (count(started.topics.len(), "topic"), printable(&started.source_cluster_id));
     let verb = if request.is_dry_run { "Would mirror" } else { "Mirroring" };
@@ -84,7 +91,7 @@ pub(super) async fn run(
                 .context("nothing more is truncated; run the command again")?;
         }
         cluster.truncate_tails(tails).await?;
-        tails = cluster.reverse_mirror(&request, args.start.standby).await?.1;
+        tails = cluster.reverse_mirror(&request, role).await?.1;
     }
     bail!("some partitions are halted again and again: 'ottla mirror status' says why");
 }

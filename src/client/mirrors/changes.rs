@@ -14,7 +14,7 @@ use ottla_protocol::own::alter_mirrors::{
     AlterMirrorsRequest, AlterMirrorsResponse, COMPARE, DivergentTail, MirrorEntry, PROMOTE, START,
     START_STANDBY, STOP, USERS,
 };
-use ottla_types::{ErrorCode, TopicName};
+use ottla_types::TopicName;
 
 /// The broker asks the source several things in turn, perhaps over a slow link.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -113,12 +113,12 @@ impl Cluster {
     /// # Errors
     /// A refusal has the whole explanation as its message. Nothing has changed then.
     pub async fn start_mirror(&self, start: &MirrorStart) -> Result<StartedMirror, ClientFailure> {
-        Ok(self.start_as(START, start).await?.0)
+        Ok(self.start_as(START, start, false).await?.0)
     }
 
     /// Does the same, and the ACLs, quotas, users and settings of groups follow the source until a promotion.
     pub async fn start_standby(&self, start: &MirrorStart) -> Result<StartedMirror, ClientFailure> {
-        Ok(self.start_as(START_STANDBY, start).await?.0)
+        Ok(self.start_as(START_STANDBY, start, false).await?.0)
     }
 
     /// The credentials of this cluster's users, as records of its metadata.
@@ -133,6 +133,7 @@ impl Cluster {
         &self,
         action: i8,
         start: &MirrorStart,
+        is_forced: bool,
     ) -> Result<(StartedMirror, Vec<DivergentTail>), ClientFailure> {
         let entry = |name: &String, value: &[u8]| MirrorEntry {
             name: name.into(),
@@ -153,6 +154,7 @@ impl Cluster {
             groups: on_wire(&start.groups),
             excluded_groups: on_wire(&start.excluded_groups),
             replication_factor: start.replication_factor.unwrap_or(-1),
+            is_forced,
             ..Default::default()
         };
         let response = self.alter_mirrors(&request).await?;
@@ -233,7 +235,7 @@ impl Cluster {
             };
             match outcome {
                 // During an upgrade another broker may know it.
-                Ok(response) if response.error_code == ErrorCode::InvalidRequest.code() => {}
+                Ok(response) if is_unknown_action(&response) => {}
                 Ok(response) => {
                     ClientFailure::check(response.error_code, response.error_message.as_deref())?;
                     return Ok(missing_in(&response));
@@ -257,12 +259,10 @@ impl Cluster {
                 Err(ClientError::Closed { .. }) => continue,
                 outcome => outcome?,
             };
-            let message = response.error_message.as_deref();
-            // Its error code does not tell this from other invalid requests.
-            if message.is_some_and(|it| it.starts_with("this broker does not know the action")) {
+            if is_unknown_action(&response) {
                 return Err(ClientFailure::Unsupported("this command: upgrade every node"));
             }
-            ClientFailure::check(response.error_code, message)?;
+            ClientFailure::check(response.error_code, response.error_message.as_deref())?;
             return Ok(response);
         }
         Err(ClientFailure::Unsupported(NEEDED))
@@ -271,6 +271,12 @@ impl Cluster {
 
 /// What a broker lacks that closes the connection at these requests.
 pub(super) const NEEDED: &str = "mirrors: it is Kafka, or an Ottla of 0.2.0 or before";
+
+/// True if the broker is of an earlier release. Its error code is that of any invalid request.
+fn is_unknown_action(response: &AlterMirrorsResponse) -> bool {
+    let message = response.error_message.as_deref();
+    message.is_some_and(|it| it.starts_with("this broker does not know the action"))
+}
 
 fn missing_in(response: &AlterMirrorsResponse) -> Vec<Missing> {
     let missing = response.missing.iter().map(|missing| Missing {

@@ -28,15 +28,29 @@ pub struct SavedTail {
     pub withheld: usize,
 }
 
+/// What becomes of a former primary's ACLs, quotas, users and settings of groups.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReverseAs {
+    /// They stay as they are.
+    Mirror,
+    /// They follow the source. The reversal is refused if that lacks any, unless their removal is allowed.
+    Standby { allows_removal: bool },
+}
+
 impl Cluster {
     /// Starts a mirror, and makes the topics read-only that its source has promoted. Returns the tails of the
     /// partitions that do not follow it yet.
     pub async fn reverse_mirror(
         &self,
         start: &MirrorStart,
-        is_standby: bool,
+        role: ReverseAs,
     ) -> Result<(StartedMirror, Vec<DivergentTail>), ClientFailure> {
-        self.start_as(if is_standby { REVERSE_STANDBY } else { REVERSE }, start).await
+        match role {
+            ReverseAs::Mirror => self.start_as(REVERSE, start, false).await,
+            ReverseAs::Standby { allows_removal } => {
+                self.start_as(REVERSE_STANDBY, start, allows_removal).await
+            }
+        }
     }
 
     /// Drops tails that are saved. One whose leader has changed since stays, and the next reversal returns it again.

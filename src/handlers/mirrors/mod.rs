@@ -23,7 +23,7 @@ pub(super) fn rows(work: &BrokerWork<'_>) -> Vec<DispatchRow> {
     let driver = || Arc::clone(work.mirror_driver);
     vec![
         DispatchRow::new(DescribeMirrors { driver: driver() }),
-        DispatchRow::new(AlterMirrors { driver: driver() }),
+        DispatchRow::new(AlterMirrors { driver: driver(), tiering: work.remote.tiering.clone() }),
         DispatchRow::new(VerifyMirror::new(Arc::clone(&work.mirror_driver.fetcher))),
     ]
 }

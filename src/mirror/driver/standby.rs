@@ -14,7 +14,7 @@ use ottla_client::configs::{ConfigSource, Resource, ResourceType};
 use ottla_config::BrokerConfig;
 use ottla_config::security::principal_of;
 use ottla_controller::machine::{AlterMirrors, ControllerRefusal};
-use ottla_metadata::{Access, AccessRecord, ConfigResource, Limit, MetadataRecord};
+use ottla_metadata::{Access, AccessRecord, ConfigResource, Image, Limit, MetadataRecord, Mirror};
 use ottla_net::client::ClientError;
 use ottla_protocol::own::alter_mirrors::{AlterMirrorsResponse, MirrorEntry};
 use ottla_security::acl::{AclFilter, Permission};
@@ -25,6 +25,8 @@ use ottla_types::ErrorCode;
 const CHANGES_AT_ONCE: usize = 5_000;
 /// Kafka's DYNAMIC_GROUP_CONFIG.
 const OF_GROUP: ConfigSource = ConfigSource(8);
+
+type Settings = BTreeMap<String, String>;
 
 impl MirrorDriver {
     /// Follows the source's access, for as long as this cluster is its standby.
@@ -43,7 +45,7 @@ impl MirrorDriver {
                 }
                 findings.standby_problem = problem;
             });
-            let is_standby = |image: &ottla_metadata::Image| image.mirrors.is_standby_of(id);
+            let is_standby = |image: &Image| image.mirrors.is_standby_of(id);
             match is_standby(&self.metadata.image()) {
                 true => tokio::time::sleep(SETTINGS_INTERVAL).await,
                 false => _ = self.link.await_image(SETTINGS_INTERVAL, is_standby).await,
@@ -73,14 +75,38 @@ impl MirrorDriver {
         users.and(self.follow_group_settings(source, id).await)
     }
 
-    /// Fails unless this cluster can become the source's standby. A reversal removes what only this cluster has, and
-    /// returns a sentence about that: the source has been in charge since.
-    pub(super) async fn check_standby(
+    /// Names all that only this cluster has, and that it would lose once it is the standby of `mirror`. Fails if it cannot
+    /// be that.
+    pub(super) async fn removed_by_standby(
         &self,
         source: &SourceView,
-        is_reversal: bool,
-    ) -> Result<Option<String>, String> {
-        let image = self.metadata.image();
+        mirror: &Mirror,
+    ) -> Result<Vec<String>, String> {
+        let (image, id) = (self.metadata.image(), &mirror.cluster_id);
+        // What follows the source already may lag behind it.
+        let followed = image.mirrors.sources.get(id).filter(|_| image.mirrors.is_standby_of(id));
+        let mut removed = match followed {
+            Some(_) => Vec::new(),
+            None => self.removed_access(source, &image).await?,
+        };
+        let mut here = group_settings(&image);
+        here.retain(|name, _| {
+            mirror.groups.matches(name) && followed.is_none_or(|it| !it.groups.matches(name))
+        });
+        if !here.is_empty() {
+            for change in group_changes(source, &here, |name| here.contains_key(name)).await? {
+                let name = &change.group.name;
+                removed.extend(change.removed.iter().map(|key| format!("{key} of group {name}")));
+            }
+        }
+        Ok(removed)
+    }
+
+    async fn removed_access(
+        &self,
+        source: &SourceView,
+        image: &Image,
+    ) -> Result<Vec<String>, String> {
         let mut wanted = rules_of(source, &image.access).await?;
         self.take_users(source, &mut wanted).await?;
         if let Some(broker) = image.broker_without_authorizer().filter(|_| !wanted.acls.is_empty())
@@ -103,14 +129,8 @@ impl MirrorDriver {
                 }
                 _ => None,
             });
-        match is_reversal {
-            true => Ok(sentence("the source lacks these, so they are removed here", removed, "")),
-            false => {
-                let advice = "; remove them here, or add them there. Only super users may differ";
-                sentence("a standby has what its source has, and that lacks these", removed, advice)
-                    .map_or(Ok(None), Err)
-            }
-        }
+        // Users come last, and a sentence names only the first items. Nobody can read a password back.
+        Ok(removed.rev().collect())
     }
 
     /// Gives `wanted` the users of another Ottla. Kafka tells no credentials. Super users stay each cluster's own: the
@@ -176,43 +196,62 @@ impl MirrorDriver {
 
     /// They say how a queue orders, delays and gives up its records.
     async fn follow_group_settings(&self, source: &SourceView, id: &str) -> Result<(), String> {
-        let listing = async {
-            match source.cluster.list_config_resources(ResourceType::Group).await {
-                // Before Kafka 4.1.
-                Err(ClientFailure::Connection(ClientError::UnsupportedVersion { .. })) => Ok(None),
-                names => names.map(Some),
-            }
-        };
-        let Some(names) = within("the groups with settings", listing).await? else { return Ok(()) };
         let (own, image) = (self.own_cluster()?, self.metadata.image());
         let Some(mirror) = image.mirrors.sources.get(id) else { return Ok(()) };
-        let here = image.configured().filter(|(it, _)| matches!(it, ConfigResource::Group(_)));
-        let here = BTreeMap::from_iter(here.map(|(group, configs)| (group.name(), configs)));
-        let mut refused = Vec::new();
-        for name in BTreeSet::from_iter(names.iter().chain(here.keys()))
-            .into_iter()
-            .filter(|it| mirror.groups.matches(it))
-        {
-            let resource = Resource { resource_type: ResourceType::Group, name: name.clone() };
-            let theirs =
-                within("the settings of its groups", source.cluster.describe_config(&resource))
-                    .await?;
-            let theirs = theirs.into_iter().filter(|it| it.source == OF_GROUP);
-            let theirs = BTreeMap::from_iter(theirs.filter_map(|it| Some((it.name, it.value?))));
-            let ours = here.get(name).map(|it| BTreeMap::clone(it)).unwrap_or_default();
-            if theirs != ours && self.metadata.image().mirrors.is_standby_of(id) {
-                let removed =
-                    Vec::from_iter(ours.into_keys().filter(|key| !theirs.contains_key(key)));
-                refused.extend(
-                    own.alter_config(&resource, &theirs, &removed)
-                        .await
-                        .err()
-                        .map(|it| format!("{name} ({it})")),
-                );
+        let (here, mut refused) = (group_settings(&image), Vec::new());
+        for change in group_changes(source, &here, |name| mirror.groups.matches(name)).await? {
+            if self.metadata.image().mirrors.is_standby_of(id) {
+                let altered = own.alter_config(&change.group, &change.set, &change.removed).await;
+                refused.extend(altered.err().map(|it| format!("{} ({it})", change.group.name)));
             }
         }
         sentence("this cluster refuses the settings of groups", refused, "").map_or(Ok(()), Err)
     }
+}
+
+/// What makes a group's settings those of the source.
+struct GroupChange {
+    group: Resource,
+    set: Settings,
+    removed: Vec<String>,
+}
+
+fn group_settings(image: &Image) -> BTreeMap<String, Settings> {
+    let groups = image.configured().filter(|(it, _)| matches!(it, ConfigResource::Group(_)));
+    groups.map(|(group, configs)| (group.name(), Settings::clone(configs))).collect()
+}
+
+async fn group_changes(
+    source: &SourceView,
+    here: &BTreeMap<String, Settings>,
+    is_wanted: impl Fn(&str) -> bool,
+) -> Result<Vec<GroupChange>, String> {
+    let listing = async {
+        match source.cluster.list_config_resources(ResourceType::Group).await {
+            // Before Kafka 4.1.
+            Err(ClientFailure::Connection(ClientError::UnsupportedVersion { .. })) => Ok(None),
+            names => names.map(Some),
+        }
+    };
+    let mut changes = Vec::new();
+    let Some(names) = within("the groups with settings", listing).await? else {
+        return Ok(changes);
+    };
+    let mut names = BTreeSet::from_iter(names.iter().chain(here.keys()));
+    names.retain(|name| is_wanted(name));
+    for name in names {
+        let group = Resource { resource_type: ResourceType::Group, name: name.clone() };
+        let theirs =
+            within("the settings of its groups", source.cluster.describe_config(&group)).await?;
+        let theirs = theirs.into_iter().filter(|it| it.source == OF_GROUP);
+        let set = Settings::from_iter(theirs.filter_map(|it| Some((it.name, it.value?))));
+        let ours = here.get(name).cloned().unwrap_or_default();
+        if set != ours {
+            let removed = ours.into_keys().filter(|key| !set.contains_key(key)).collect();
+            changes.push(GroupChange { group, set, removed });
+        }
+    }
+    Ok(changes)
 }
 
 /// This cluster's access, with the source's ACLs and quotas.

@@ -67,10 +67,9 @@ impl MirrorDriver {
         survey
             .not_taken_along
             .extend(left_behind::of_cluster(&source, &listing, &config, is_standby).await);
-        if copies_access && !image.mirrors.is_standby_of(&mirror.cluster_id) {
-            survey
-                .warnings
-                .extend(self.check_standby(&source, reversal.is_some()).await.map_err(invalid)?);
+        if is_standby {
+            let removed = self.removed_by_standby(&source, &mirror).await.map_err(invalid)?;
+            survey.warnings.extend(judge_removals(request, removed).map_err(invalid)?);
         }
         survey
             .warnings
@@ -270,6 +269,22 @@ fn judge_patterns(
         ));
     }
     faults
+}
+
+/// This cluster may have their only copy, so they go only if the operator agrees. Returns a warning then.
+fn judge_removals(
+    request: &AlterMirrorsRequest,
+    removed: Vec<String>,
+) -> Result<Option<String>, String> {
+    let advice = match request.action {
+        REVERSE_STANDBY if request.is_forced => {
+            return Ok(sentence("the source lacks these, so they are removed here", removed, ""));
+        }
+        REVERSE_STANDBY => "; add them there, or give them up with --allow-removal",
+        _ => "; remove them here, or add them there. Only super users may differ",
+    };
+    sentence("a standby has what its source has, and that lacks these", removed, advice)
+        .map_or(Ok(None), Err)
 }
 
 /// Notes the groups that match. Returns a sentence if the user lacks the right on some.

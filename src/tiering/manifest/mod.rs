@@ -3,10 +3,13 @@
 //!
 //! - `format`: its bytes; `series`: where the manifests of one cluster lie
 //! - `writer`: when one is written; `content`: what goes into it
+//! - `failback`: why a reversal waits for one
 
 mod content;
+mod failback;
 pub(super) mod format;
 pub(super) mod series;
 mod writer;
 
+pub(super) use failback::await_truncations;
 pub(super) use writer::ManifestWriter;

@@ -5,7 +5,8 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use super::format::Manifest;
-use ottla_metadata::RestoreSource;
+use ottla_metadata::topic_name::REMOTE_LOG_METADATA;
+use ottla_metadata::{Image, RestoreSource};
 use ottla_remote_store::{Bucket, ListedObject, StoreError};
 use ottla_types::TopicId;
 use ottla_types::ids::{uuid_from_base64, uuid_to_base64};
@@ -99,6 +100,13 @@ impl Series {
         }
         Ok(())
     }
+}
+
+/// Names this cluster's manifests.
+pub(super) fn own_source(image: &Image) -> Option<RestoreSource> {
+    let list = image.topic(REMOTE_LOG_METADATA).filter(|it| it.is_remote_metadata())?;
+    let cluster_id = image.cluster_id.as_deref()?.to_owned();
+    Some(RestoreSource { cluster_id, incarnation: list.id })
 }
 
 fn folder(source: &RestoreSource) -> String {

@@ -1,5 +1,5 @@
-//! Writes a manifest in each interval, and soon after other topics are tiered. The broker with the lowest id that is in
-//! service does it. Two at once do no harm.
+//! Writes a manifest in each interval, soon after other topics are tiered, and at once after a failback. The broker with
+//! the lowest id that is in service does it. Two at once do no harm.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,11 +7,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::content;
+use super::failback::truncated_since;
 use super::format::Manifest;
-use super::series::Series;
+use super::series::{Series, own_source};
 use crate::context::TieringContext;
 use crate::owner::Evidence;
-use ottla_metadata::topic_name::REMOTE_LOG_METADATA;
 use ottla_metadata::{Image, RestorePhase, RestoreSource};
 use ottla_types::{Monotonic, NodeId, TopicId};
 
@@ -32,6 +32,8 @@ struct Duty {
     tiered: Option<BTreeSet<TopicId>>,
     written_at: Monotonic,
     failures: u32,
+    /// The rounds in a row after which the last one still lacked a truncation.
+    rounds_behind: u32,
 }
 
 impl ManifestWriter {
@@ -64,7 +66,7 @@ impl ManifestWriter {
             let is_due =
                 now.since(duty.written_at) >= parts.live.current().remote.manifest_interval;
             // Without a session its metadata may be old.
-            if parts.replicas.is_live() && (!is_known || is_due) {
+            if parts.replicas.is_live() && (!is_known || is_due || duty.is_behind(context)) {
                 match duty.write(context, source, tiered.is_empty()).await {
                     Ok(()) => {
                         *self.since.lock() = Some(now);
@@ -80,12 +82,27 @@ impl ManifestWriter {
                 }
             }
             let remote = parts.live.current().remote.clone();
-            tokio::time::sleep(remote.task_interval.min(remote.manifest_interval)).await;
+            let pause = remote.task_interval.min(remote.manifest_interval);
+            if duty.is_behind(context) {
+                duty.rounds_behind = duty.rounds_behind.saturating_add(1);
+                tokio::time::sleep(context.backoff(duty.rounds_behind).min(pause)).await;
+            } else {
+                duty.rounds_behind = 0;
+                let truncated = applied.wait_for(|_| duty.is_behind(context));
+                if let Ok(Err(_)) = tokio::time::timeout(pause, truncated).await {
+                    return;
+                }
+            }
         }
     }
 }
 
 impl Duty {
+    fn is_behind(&self, context: &TieringContext) -> bool {
+        let image = context.parts.replicas.image();
+        self.last.as_ref().is_some_and(|last| !truncated_since(last, &image).is_empty())
+    }
+
     async fn write(
         &mut self,
         context: &TieringContext,
@@ -125,8 +142,6 @@ impl Duty {
 /// Names this cluster's manifests, if `node` is to write them. A restore that is not finished has nothing to add.
 fn source_if_writer(image: &Image, node: NodeId) -> Option<RestoreSource> {
     let first = image.brokers.values().find(|it| it.is_active())?;
-    let list = image.topic(REMOTE_LOG_METADATA).filter(|it| it.is_remote_metadata())?;
-    let source =
-        RestoreSource { cluster_id: image.cluster_id.as_deref()?.to_owned(), incarnation: list.id };
-    (first.node_id == node && image.restored.phase() != Some(RestorePhase::Begun)).then_some(source)
+    let is_writer = first.node_id == node && image.restored.phase() != Some(RestorePhase::Begun);
+    own_source(image).filter(|_| is_writer)
 }

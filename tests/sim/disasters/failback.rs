@@ -3,17 +3,25 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ottla_client::mirrors::{MirrorStart, Promotion, PromotionProgress};
+use ottla_client::mirrors::{MirrorStart, Promotion, PromotionProgress, ReverseAs};
 use ottla_client::{ClientFailure, Cluster};
 use serde_json::Value;
 
+use super::TIERED;
 use super::site::{Site, committed_in, end_of, expect_same, not_yet};
 
 /// Begins the values of a producer that writes to the former primary while it is reversed.
 const STRAY: &str = "stray";
+const STANDBY: ReverseAs = ReverseAs::Standby { allows_removal: false };
+/// The refusal for a transaction that an object has as committed, and that the failover has aborted.
+const UPLOADED_COMMIT: &str = "has a committed transaction at offset";
 
-pub async fn run([mut primary, mut standby]: [Site; 2], step: Option<u64>) -> Result<(), String> {
-    primary.create(&[("internal.segment.bytes", "1200")]).await?;
+pub async fn run(
+    [mut primary, mut standby]: [Site; 2],
+    is_tiered: bool,
+    step: Option<u64>,
+) -> Result<(), String> {
+    primary.create(if is_tiered { &TIERED } else { &[("internal.segment.bytes", "1200")] }).await?;
     primary.set_crashing(true);
     standby.set_crashing(true);
     let start = mirror_of(&primary);
@@ -47,11 +55,23 @@ pub async fn run([mut primary, mut standby]: [Site; 2], step: Option<u64>) -> Re
     let (start, mut saved) = (mirror_of(&standby), Vec::new());
     primary.log().await?;
     let (mut stray, mut promised) = (primary.with_prefix(STRAY), BTreeSet::new());
-    let reversal = async |cluster: &Cluster| reverse(cluster, &start, &mut saved).await;
-    tokio::select! {
+    let reversal = async |cluster: &Cluster| match reverse(cluster, &start, &mut saved).await {
+        Err(refusal) if is_tiered && refusal.to_string().contains(UPLOADED_COMMIT) => Ok(false),
+        outcome => outcome.map(|()| true),
+    };
+    let is_reversed = tokio::select! {
         biased;
         reversed = primary.until_despite_crash(("reverse", step), reversal) => reversed?,
-        () = keep_committing(&mut stray, &mut promised) => {}
+        () = keep_committing(&mut stray, &mut promised) => unreachable!("it never ends"),
+    };
+    if !is_reversed {
+        primary.recorder.count("refused reversals");
+        let mut after = committed_in(&primary.log().await?);
+        after.retain(|offset, _| *offset < end_of(&lost));
+        return expect_same("the log after a refusal", &after, &committed_in(&lost));
+    }
+    if is_tiered {
+        primary.recorder.count("tiered reversals");
     }
     let mut kept = BTreeSet::from_iter(committed_in(&log).into_values());
     for line in String::from_utf8_lossy(&saved).lines() {
@@ -70,7 +90,7 @@ pub async fn run([mut primary, mut standby]: [Site; 2], step: Option<u64>) -> Re
     expect_same("the former primary", &committed_in(&primary.log().await?), &committed_in(&log))?;
     stop(&primary).await?;
     primary.work(10).await?;
-    let repeated = async |cluster: &Cluster| match cluster.reverse_mirror(&start, true).await {
+    let repeated = async |cluster: &Cluster| match cluster.reverse_mirror(&start, STANDBY).await {
         Err(refusal) if refusal.to_string().contains("reverse it there") => Ok("refused"),
         outcome => outcome.map(|_| "accepted"),
     };
@@ -136,7 +156,7 @@ async fn reverse(
     start: &MirrorStart,
     saved: &mut Vec<u8>,
 ) -> Result<(), ClientFailure> {
-    let (_, tails) = cluster.reverse_mirror(start, true).await?;
+    let (_, tails) = cluster.reverse_mirror(start, STANDBY).await?;
     if tails.is_empty() {
         return Ok(());
     }

@@ -2,7 +2,7 @@
 //! other run draws a step of the restore or the reversal, at which all nodes die together if the command gets that far.
 //!
 //! - [`restore`]: the second cluster is restored from the first one's objects
-//! - [`failback`]: the second cluster is a standby; it takes over, and hands back
+//! - [`failback`]: the second cluster is a standby; it takes over, and hands back. In every third run the topic is tiered
 //! - [`site`]: one cluster, as its clients and its operator see it
 //! - [`crashes`]: the deaths and restarts of nodes
 
@@ -35,10 +35,16 @@ const NODES: i32 = 3;
 const OPERATOR: &str = "operator";
 
 const QUEUES: &str = "share.coordinator.state.topic.num.partitions=2\n";
-const TIERING: &str = "ottla.remote.storage.url=s3://simulated/tiers\nottla.remote.manifest.interval.ms=300\n\
+const MANIFESTS: &str = "ottla.remote.manifest.interval.ms=300\n";
+const TIERING: &str = "ottla.remote.storage.url=s3://simulated/tiers\n\
     remote.log.manager.task.interval.ms=50\nremote.log.manager.task.retry.backoff.max.ms=200\n\
     remote.log.manager.task.retry.backoff.ms=20\nrlmm.config.remote.log.metadata.topic.num.partitions=2\n\
     log.initial.task.delay.ms=100\nlog.retention.check.interval.ms=100\n";
+const TIERED: [(&str, &str); 3] = [
+    ("remote.storage.enable", "true"),
+    ("internal.segment.bytes", "600"),
+    ("local.retention.ms", "400"),
+];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Drill {
@@ -75,7 +81,10 @@ impl Drill {
         };
         let mut sim = simulation(seed);
         let (links, store) = (Arc::<Links>::default(), Arc::new(MemoryStore::new(seed)));
-        let more = format!("{QUEUES}{}", if self == Drill::Restore { TIERING } else { "" });
+        let is_tiered = self == Drill::Restore || mix(seed ^ 0x71).is_multiple_of(3);
+        // A failback has to bring its manifest about by itself.
+        let manifests = if self == Drill::Restore { MANIFESTS } else { "" };
+        let more = format!("{QUEUES}{manifests}{}", if is_tiered { TIERING } else { "" });
         let mut machines = Vec::new();
         for id in 1..=NODES {
             let first = Machine::new(id, (mix(seed), None), &links, trace);
@@ -95,7 +104,7 @@ impl Drill {
         sim.client(OPERATOR, async move {
             Ok(match self {
                 Drill::Restore => restore::run(sites, &store, step).await,
-                Drill::Failback => failback::run(sites, step).await,
+                Drill::Failback => failback::run(sites, is_tiered, step).await,
             }?)
         });
         loop {

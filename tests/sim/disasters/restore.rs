@@ -8,13 +8,8 @@ use ottla_remote_store::MemoryStore;
 use ottla_types::Offset;
 use ottla_types::remote::ObjectKey;
 
+use super::TIERED;
 use super::site::{Site, committed_in, end_of, expect_same, not_yet};
-
-const TIERED: [(&str, &str); 3] = [
-    ("remote.storage.enable", "true"),
-    ("internal.segment.bytes", "600"),
-    ("local.retention.ms", "400"),
-];
 
 pub async fn run(
     [mut lost, mut new]: [Site; 2],
