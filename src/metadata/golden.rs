@@ -375,7 +375,11 @@ fn golden_of_mirrors() -> Vec<(MetadataRecord, &'static str)> {
             topic(None, &[3]),
             "0117000000000000000000000000000000001102630274000000000000000000000000000000000100050200000003",
         ),
-        (MirrorRecord::Standby { cluster_id: "c".into() }, "011800026300"),
+        (MirrorRecord::Standby { cluster_id: "c".into(), kinds: [].into() }, "011800026300"),
+        (
+            MirrorRecord::Standby { cluster_id: "c".into(), kinds: crate::StandbyKind::ALL.into() },
+            "01180002630100050500010203",
+        ),
         (
             MirrorRecord::Reversed {
                 topic_id,

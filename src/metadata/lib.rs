@@ -82,7 +82,7 @@ pub use done_commands::DoneCommand;
 pub use image::{ApplyError, Image};
 pub use mirror::{
     Mirror, MirrorPhase, MirrorRecord, MirroredTopic, Mirrors, NamePatterns, SourceConnection,
-    Truncation, Truncations,
+    StandbyKind, Truncation, Truncations,
 };
 pub use ottla_security::SecurityProtocol;
 pub use partition::{LeaderRecoveryState, Partition};

@@ -24,10 +24,24 @@ pub struct Mirrors {
     forced: OrdSet<TopicId>,
     /// The patterns that a source's topics no longer include, since the promotion of all. Never empty sets.
     former: OrdMap<String, BTreeSet<String>>,
-    /// The sources whose ACLs, quotas, users and settings of groups are copied too. A promotion ends that.
-    standbys: OrdSet<String>,
+    /// The sources whose standby this cluster is, each with the kinds that follow it so far. A promotion ends that.
+    standbys: OrdMap<String, BTreeSet<StandbyKind>>,
     /// The topics that were this cluster's own before they were mirrored (rule `reversal`), each with its turn.
     reversed: OrdMap<TopicId, (i32, Arc<Truncations>)>,
+}
+
+/// What a standby copies beside topics and offsets. A kind begins to follow the source only when that removes nothing,
+/// or the operator has agreed. From then on, what the source lacks was revoked there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum StandbyKind {
+    Users = 0,
+    Acls = 1,
+    Quotas = 2,
+    GroupConfigs = 3,
+}
+
+impl StandbyKind {
+    pub const ALL: [StandbyKind; 4] = [Self::Users, Self::Acls, Self::Quotas, Self::GroupConfigs];
 }
 
 pub type Truncations = BTreeMap<PartitionId, Truncation>;
@@ -144,8 +158,8 @@ pub enum MirrorRecord {
     /// Topics are promoted, each with the ends of its partitions. Their names join those that their
     /// mirror excludes: one that is deleted here must not come back.
     Promoted { topics: Vec<(TopicId, Vec<Offset>)> },
-    /// This cluster has become a source's standby.
-    Standby { cluster_id: String },
+    /// This cluster has become a source's standby, or more kinds follow that.
+    Standby { cluster_id: String, kinds: BTreeSet<StandbyKind> },
     /// A topic is reversed. Each new truncation repeats the record.
     Reversed { topic_id: TopicId, turn: i32, truncations: Arc<Truncations> },
 }
@@ -177,7 +191,11 @@ impl Mirrors {
     }
 
     pub fn is_standby_of(&self, source_cluster_id: &str) -> bool {
-        self.standbys.contains(source_cluster_id)
+        self.standbys.contains_key(source_cluster_id)
+    }
+
+    pub fn follows(&self, source_cluster_id: &str, kind: StandbyKind) -> bool {
+        self.standbys.get(source_cluster_id).is_some_and(|kinds| kinds.contains(&kind))
     }
 
     /// None unless the topic is reversed.
@@ -276,7 +294,9 @@ impl Mirrors {
             MirrorRecord::Promoted { topics } => {
                 topics.iter().try_for_each(|(id, ends)| self.promote(*id, ends))?;
             }
-            MirrorRecord::Standby { cluster_id } => _ = self.standbys.insert(cluster_id.clone()),
+            MirrorRecord::Standby { cluster_id, kinds } => {
+                self.standbys.entry(cluster_id.clone()).or_default().extend(kinds);
+            }
             MirrorRecord::Reversed { topic_id, turn, truncations } => {
                 self.topics.get(topic_id).ok_or(*topic_id)?;
                 self.reversed.insert(*topic_id, (*turn, Arc::clone(truncations)));
@@ -359,8 +379,10 @@ impl Mirrors {
             });
             earlier.into_iter().chain([Arc::clone(mirror)])
         });
-        let standbys =
-            self.standbys.iter().map(|id| MirrorRecord::Standby { cluster_id: id.clone() });
+        let standbys = self.standbys.iter().map(|(id, kinds)| MirrorRecord::Standby {
+            cluster_id: id.clone(),
+            kinds: kinds.clone(),
+        });
         topics.chain(sources.map(MirrorRecord::Source)).chain(standbys)
     }
 }

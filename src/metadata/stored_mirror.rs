@@ -7,7 +7,7 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use crate::stored_messages::{RecordError, owned, text, unknown};
-use crate::{Mirror, MirrorRecord, NamePatterns, SourceConnection, Truncation};
+use crate::{Mirror, MirrorRecord, NamePatterns, SourceConnection, StandbyKind, Truncation};
 use ottla_protocol::{EncodeError, Message, Reader, Str, Writer};
 use ottla_types::{LeaderEpoch, Offset, PartitionId, TopicId, TopicName};
 
@@ -81,6 +81,7 @@ ottla_protocol::message! {
     /// Type 24: this cluster is a source's standby.
     pub message StoredStandby (flexible 0) {
         cluster_id: Str [0..];
+        kinds: Vec<i8> [0.., tag 0];
     }
 
     /// The records that a reversed partition gives up.
@@ -152,8 +153,9 @@ pub(super) fn store(record: &MirrorRecord, w: &mut Writer) -> Result<(), EncodeE
             });
             StoredPromoted { topics: topics.collect() }.encode(w, 0)
         }
-        MirrorRecord::Standby { cluster_id } => {
-            StoredStandby { cluster_id: text(cluster_id) }.encode(w, 0)
+        MirrorRecord::Standby { cluster_id, kinds } => {
+            let kinds = kinds.iter().map(|it| *it as i8).collect();
+            StoredStandby { cluster_id: text(cluster_id), kinds }.encode(w, 0)
         }
         MirrorRecord::Reversed { topic_id, turn, truncations } => {
             let truncations = truncations.iter().map(|(partition, it)| StoredTruncation {
@@ -202,7 +204,12 @@ pub(super) fn load(kind: u32, r: &mut Reader) -> Result<MirrorRecord, RecordErro
                 stored.map(|it| (TopicId(it.topic_id), it.ends.into_iter().map(Offset).collect()));
             MirrorRecord::Promoted { topics: topics.collect() }
         }
-        24 => MirrorRecord::Standby { cluster_id: owned(&StoredStandby::decode(r, 0)?.cluster_id) },
+        24 => {
+            let stored = StoredStandby::decode(r, 0)?;
+            let kinds =
+                StandbyKind::ALL.into_iter().filter(|it| stored.kinds.contains(&(*it as i8)));
+            MirrorRecord::Standby { cluster_id: owned(&stored.cluster_id), kinds: kinds.collect() }
+        }
         25 => {
             let stored = StoredReversed::decode(r, 0)?;
             let truncations = stored.truncations.iter().map(|it| {

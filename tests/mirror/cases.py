@@ -7,7 +7,7 @@ from clients import compacted_marker, equal_producer_ids, groups_in_use, open_tr
 from moves import whole_move
 from runner import run_cases
 from sources import emptied, made_again, old_formats, rights, slow_link, unclean_election
-from standbys import standby_compacted, standby_deleted, standby_drill, standby_mistakes, standby_own_users, standby_replicas
+from standbys import standby_compacted, standby_deleted, standby_drill, standby_late_authorizer, standby_mistakes, standby_own_users, standby_replicas
 
 VERSIONS = ("4.4", "3.9")
 
@@ -25,7 +25,7 @@ CASES |= {
     for version in VERSIONS
 }
 CASES |= {name_of(case): case for case in (slow_link, old_formats, equal_producer_ids, groups_in_use, compacted_marker, schemas)}
-CASES |= {name_of(case): case for case in (standby_drill, standby_replicas, standby_deleted, standby_compacted, standby_own_users, standby_mistakes)}
+CASES |= {name_of(case): case for case in (standby_drill, standby_replicas, standby_deleted, standby_compacted, standby_own_users, standby_late_authorizer, standby_mistakes)}
 
 if __name__ == "__main__":
     run_cases(CASES, sys.argv[1:])

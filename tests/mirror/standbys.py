@@ -247,9 +247,9 @@ def standby_drill(folder: Path) -> None:
         east.link.mend()
         before = soon("east to be back", lambda: (east.logs_by_partition(), east.places()))
         said = east.reverse(west, "--standby", "--save-to", folder / "refused", code=1)
-        expect_words(said, "lacks these: the user alice, producer_byte_rate of user alice, the ACL .*alice", "--allow-removal")
+        expect_words(said, "users that the source lacks: alice", "ACLs that .*alice", "quotas that .*of user alice", "--allow-removal")
         said = east.reverse(west, "--standby", "--allow-removal", "--dry-run", "--save-to", folder / "only-east")
-        expect_words(said, r"orders\s+0\s+15\s+15-24\n", r"jobs\s+0\s+100\s+100-102\n", "removed here.*alice", "Nothing has changed")
+        expect_words(said, r"orders\s+0\s+15\s+15-24\n", r"jobs\s+0\s+100\s+100-102\n", "would remove users .*alice", "Nothing has changed")
         expect_equal("logs and groups are as before the refusal and the dry run", (east.logs_by_partition(), east.places()) == before, True)
         expect_equal("a dry run has made the directory", (folder / "only-east").exists(), False)
         east.expect_users("alice")
@@ -409,6 +409,35 @@ def standby_own_users(folder: Path) -> None:
         seen = []
         soon("the other user", change_password)
         expect_equal("the changes that were taken back", [it for it in seen if it[1] != [it[0]]], [])
+
+
+def standby_late_authorizer(folder: Path) -> None:
+    """East gets its authorizer when west is its standby already. West's own ACL stays until east has it too."""
+    with two_sites(folder) as (east, west):
+
+        def restart_east(settings: dict) -> None:
+            east.kill()
+            east.more_settings = settings
+            east.start_ottla()
+
+        def change(site: Site, action: str, user: str) -> None:
+            site.tool("acls", action, "--force", "--allow-principal", f"User:{user}", "--operation", "Read", "--topic", "orders")
+
+        def expect_acls(*users: str) -> None:
+            expect_equal("the users with ACLs", sorted(re.findall(r"User:(\w+)", west.tool("acls", "--list"))), list(users))
+
+        east.create("orders")
+        restart_east({"authorizer.class.name": ""})
+        change(west, "--add", "alice")
+        west.follow(east, "--standby", "--topic", "*")
+        restart_east({})
+        change(east, "--add", "bob")
+        soon("the problem", lambda: expect_words(ottla("mirror", "status", "--bootstrap-server", west.running()[0].address, check=False).stdout, "ACLs that the source lacks.*alice"))
+        expect_acls("alice")
+        change(east, "--add", "alice")
+        soon("the copy", lambda: expect_acls("alice", "bob"))
+        change(east, "--remove", "alice")
+        soon("the revocation", lambda: expect_acls("bob"))
 
 
 def standby_mistakes(folder: Path) -> None:

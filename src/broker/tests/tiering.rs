@@ -65,13 +65,13 @@ pub(super) fn seams_of(host: &str, switch: &Arc<Switch>, store: &MemoryStore) ->
 
 /// All that a node stores.
 #[derive(Default)]
-struct Volume {
+pub(super) struct Volume {
     disk: MemoryDisk,
     catalogs: Arc<Mutex<BTreeMap<PathBuf, MemoryCatalog>>>,
 }
 
 impl Volume {
-    fn mounted(&self, seams: Seams) -> Seams {
+    pub fn mounted(&self, seams: Seams) -> Seams {
         let catalogs = Arc::clone(&self.catalogs);
         let open = move |path: &Path| {
             let catalog = catalogs.lock().entry(path.to_owned()).or_default().clone();
@@ -80,7 +80,7 @@ impl Volume {
         Seams { disk: Arc::new(self.disk.clone()), catalog_opener: Arc::new(open), ..seams }
     }
 
-    fn copy(&self) -> Volume {
+    pub fn copy(&self) -> Volume {
         let catalogs = self.catalogs.lock();
         let catalogs = catalogs.iter().map(|(path, it)| (path.clone(), it.copy())).collect();
         Volume { disk: self.disk.copy(), catalogs: Arc::new(Mutex::new(catalogs)) }

@@ -14,7 +14,7 @@ use crate::findings::{list, print};
 use crate::mirror::start::StartArgs;
 use crate::table::Table;
 use ottla_client::Cluster;
-use ottla_client::mirrors::{MirrorStart, ReverseAs};
+use ottla_client::mirrors::{MirrorStart, ReverseOptions};
 use ottla_protocol::own::alter_mirrors::DivergentTail;
 use ottla_types::text::{count, printable, shell_option};
 
@@ -35,8 +35,8 @@ pub(super) struct ReverseArgs {
     /// The directory for the records that only this cluster has: a file for each topic, which 'ottla import' reads
     #[arg(long, value_name = "DIR", required_unless_present = "dry_run")]
     save_to: Option<PathBuf>,
-    /// With --standby: remove the ACLs, quotas, users and group configs that the promoted cluster lacks. They are not saved
-    #[arg(long, requires = "standby")]
+    /// Give up, unsaved, what the promoted cluster lacks: old records that it has deleted, and with --standby ACLs, quotas, users and group configs
+    #[arg(long)]
     allow_removal: bool,
 }
 
@@ -58,11 +58,9 @@ pub(super) async fn run(
             .and_then(|_| fs::remove_file(partial_in(directory)))
             .with_context(|| format!("cannot write into {}", directory.display()))?;
     }
-    let role = match args.start.standby {
-        true => ReverseAs::Standby { allows_removal: args.allow_removal },
-        false => ReverseAs::Mirror,
-    };
-    let (started, mut tails) = cluster.reverse_mirror(&request, role).await?;
+    let options =
+        ReverseOptions { is_standby: args.start.standby, allows_removal: args.allow_removal };
+    let (started, mut tails) = cluster.reverse_mirror(&request, options).await?;
     let (topics, source) =
         (count(started.topics.len(), "topic"), printable(&started.source_cluster_id));
     let verb = if request.is_dry_run { "Would mirror" } else { "Mirroring" };
@@ -91,7 +89,7 @@ pub(super) async fn run(
                 .context("nothing more is truncated; run the command again")?;
         }
         cluster.truncate_tails(tails).await?;
-        tails = cluster.reverse_mirror(&request, role).await?.1;
+        tails = cluster.reverse_mirror(&request, options).await?.1;
     }
     bail!("some partitions are halted again and again: 'ottla mirror status' says why");
 }

@@ -17,7 +17,7 @@ pub use changes::{
 };
 pub use compacted::CompactedEnds;
 pub use comparison::{Outcome, Tally};
-pub use reversal::{ReverseAs, SavedTail};
+pub use reversal::{ReverseOptions, SavedTail};
 pub use status::{
     GroupState, GroupStatus, MirrorStatus, PartitionStatus, Phase, SourceStatus, TopicStatus,
 };

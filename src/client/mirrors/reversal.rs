@@ -28,13 +28,13 @@ pub struct SavedTail {
     pub withheld: usize,
 }
 
-/// What becomes of a former primary's ACLs, quotas, users and settings of groups.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ReverseAs {
-    /// They stay as they are.
-    Mirror,
-    /// They follow the source. The reversal is refused if that lacks any, unless their removal is allowed.
-    Standby { allows_removal: bool },
+/// How far a former primary gives way to its source.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ReverseOptions {
+    /// True if its ACLs, quotas, users and settings of groups follow too.
+    pub is_standby: bool,
+    /// True to give up what the source lacks and no tail has. Otherwise that refuses the reversal.
+    pub allows_removal: bool,
 }
 
 impl Cluster {
@@ -43,14 +43,10 @@ impl Cluster {
     pub async fn reverse_mirror(
         &self,
         start: &MirrorStart,
-        role: ReverseAs,
+        options: ReverseOptions,
     ) -> Result<(StartedMirror, Vec<DivergentTail>), ClientFailure> {
-        match role {
-            ReverseAs::Mirror => self.start_as(REVERSE, start, false).await,
-            ReverseAs::Standby { allows_removal } => {
-                self.start_as(REVERSE_STANDBY, start, allows_removal).await
-            }
-        }
+        let action = if options.is_standby { REVERSE_STANDBY } else { REVERSE };
+        self.start_as(action, start, options.allows_removal).await
     }
 
     /// Drops tails that are saved. One whose leader has changed since stays, and the next reversal returns it again.

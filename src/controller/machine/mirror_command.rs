@@ -1,10 +1,10 @@
 //! The changes of mirrors that brokers ask for.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use ottla_metadata::{AccessRecord, Mirror, Truncation};
+use ottla_metadata::{AccessRecord, Mirror, StandbyKind, Truncation};
 use ottla_types::{LeaderEpoch, Offset, PartitionId, TopicId, TopicIdPartition, TopicName};
 
 /// A change of mirrors. It is accepted or refused as a whole.
@@ -40,8 +40,13 @@ pub enum AlterMirrors {
     ReportDivergence { reports: Vec<DivergenceReport> },
     /// As `Start`, with what only a standby has.
     StartStandby(StartStandby),
-    /// Changes ACLs, quotas and users as the source has. It is refused unless this cluster is its standby.
-    FollowAccess { source_cluster_id: String, records: Vec<AccessRecord> },
+    /// Changes ACLs, quotas and users as the source has, and lets more `kinds` follow it. It is refused unless this
+    /// cluster is its standby.
+    FollowAccess {
+        source_cluster_id: String,
+        kinds: BTreeSet<StandbyKind>,
+        records: Vec<AccessRecord>,
+    },
     /// Lets halted partitions of reversed topics go on, without the records that only they have. Each truncation counts
     /// only in its leader epoch: another leader may have records that are not saved.
     Truncate { partitions: Vec<(TopicIdPartition, Truncation)> },

@@ -38,7 +38,8 @@ pub(super) fn change(before: &Image, record: &MirrorRecord) -> Option<String> {
             let ids: Vec<TopicId> = topics.iter().map(|(id, _)| *id).collect();
             format!("promoted, producers may write to {}", named(&ids))
         }
-        MirrorRecord::Standby { cluster_id } => {
+        MirrorRecord::Standby { kinds, .. } if !kinds.is_empty() => return None,
+        MirrorRecord::Standby { cluster_id, .. } => {
             format!("ACLs, quotas, users and settings of groups follow cluster {cluster_id}")
         }
         MirrorRecord::Reversed { topic_id, truncations, .. } => {

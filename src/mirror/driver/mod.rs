@@ -10,6 +10,7 @@
 //!   what does not come along
 //! - `standby`: ACLs, quotas, users and groups' settings follow the source
 //! - `reversal`: topics that were this cluster's own follow it; `common_point`: where the two logs part
+//! - `removals`: what a standby or a reversal would remove for good
 //! - `promote`: begins a promotion, or stops a mirror; `readiness`: what a promotion lacks; `sealing`: the
 //!   driver completes it
 //! - `describe`: this broker's part of the status; `differences`: what only the source has
@@ -24,6 +25,7 @@ mod left_behind;
 mod parts;
 mod promote;
 mod readiness;
+mod removals;
 mod reversal;
 mod rights;
 mod rounds;

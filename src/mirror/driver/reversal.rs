@@ -25,8 +25,10 @@ use ottla_net::server::RequestContext;
 use ottla_protocol::own::alter_mirrors::{
     AbortedAtSource, AlterMirrorsRequest, AlterMirrorsResponse, DivergentTail,
 };
+use ottla_topic_config::TopicConfig;
 use ottla_types::{
-    ErrorCode, LeaderEpoch, Offset, PartitionId, TopicId, TopicIdPartition, TopicPartition,
+    ErrorCode, LeaderEpoch, Offset, PartitionId, TimestampMs, TopicId, TopicIdPartition,
+    TopicPartition,
 };
 
 const PARTITIONS_AT_ONCE: usize = 16;
@@ -154,10 +156,9 @@ impl MirrorDriver {
                     .cloned()
                     .collect();
                 let offsets = |point| own.log_offsets_of_all(&names, point);
-                let failed = |failure| format!("the logs here cannot be read: {failure}");
                 let (starts, ends) = (
-                    offsets(LogPoint::Start).await.map_err(failed)?,
-                    offsets(LogPoint::End).await.map_err(failed)?,
+                    offsets(LogPoint::Start).await.map_err(unreadable)?,
+                    offsets(LogPoint::End).await.map_err(unreadable)?,
                 );
                 let both = ends.into_iter().filter_map(|(name, end)| {
                     Some((name.clone(), (LeaderEpoch::NONE, *starts.get(&name)?..end)))
@@ -214,6 +215,44 @@ impl MirrorDriver {
         }));
         let tails = stream::iter(tails).buffered(PARTITIONS_AT_ONCE).try_collect().await;
         tails.map_err(|failure| format!("the logs cannot be compared: {failure}"))
+    }
+
+    /// Names the records before the `tails` that the source has deleted. A mirror deletes them too. Those that are past
+    /// the retention here were due anyway.
+    pub(super) async fn removed_heads(
+        &self,
+        reversal: &Reversal,
+        tails: &[DivergentTail],
+    ) -> Result<Vec<String>, String> {
+        let (own, image, config) =
+            (self.own_cluster()?, self.metadata.image(), self.live.current());
+        let mut by_retention: BTreeMap<_, BTreeMap<TopicPartition, Offset>> = BTreeMap::new();
+        for tail in tails {
+            let name = TopicPartition::new(&*tail.topic, tail.partition);
+            let Some((topic, theirs)) = image.topic(&name.topic).zip(reversal.mirrored.get(&name))
+            else {
+                continue;
+            };
+            let end = theirs.start.min(Offset(tail.start_offset));
+            if end > Offset::ZERO {
+                let kept = TopicConfig::resolve(&topic.configs, &config.topic_defaults);
+                by_retention.entry(kept.deleted_after()).or_default().insert(name, end);
+            }
+        }
+        let mut heads = Vec::new();
+        for (retention, ends) in by_retention {
+            let point = retention.map_or(LogPoint::Start, |it| {
+                let kept_ms = it.as_millis().try_into().unwrap_or(i64::MAX);
+                LogPoint::At(TimestampMs(self.clock.wall().0.saturating_sub(kept_ms)))
+            });
+            let starts = own.log_offsets_of_all(&ends.keys().cloned().collect(), point).await;
+            for (name, start) in starts.map_err(unreadable)? {
+                if let Some(end) = ends.get(&name).filter(|end| start < **end) {
+                    heads.push(format!("{name} (offsets {start} to {})", end.plus(-1)));
+                }
+            }
+        }
+        Ok(heads)
     }
 
     /// Aborts the open transactions: a producer must not hear that records are committed which are about to be truncated.
@@ -349,6 +388,11 @@ impl MirrorDriver {
         }
         Ok(AlterMirrorsResponse::default())
     }
+}
+
+#[allow(clippy::needless_pass_by_value)] // as `map_err` wants it
+fn unreadable(failure: ClientFailure) -> String {
+    format!("the logs here cannot be read: {failure}")
 }
 
 /// The transactions that are open, or committed without all their markers.

@@ -1,10 +1,12 @@
 //! A standby's ACLs, quotas, users and settings of groups are the source's, until the first promotion. What the source
-//! lacks is removed here: an ACL that was revoked there must not be in force after a failover.
+//! lacks is removed here: an ACL that was revoked there must not be in force after a failover. What was here before
+//! the source first told its kind was never revoked, and holds that kind back.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::driver::parts::{MirrorDriver, invalid};
+use crate::driver::removals::{Removals, effect_of};
 use crate::driver::rounds::SETTINGS_INTERVAL;
 use crate::driver::sealing::Followed;
 use crate::driver::source_view::{SourceView, within};
@@ -14,7 +16,9 @@ use ottla_client::configs::{ConfigSource, Resource, ResourceType};
 use ottla_config::BrokerConfig;
 use ottla_config::security::principal_of;
 use ottla_controller::machine::{AlterMirrors, ControllerRefusal};
-use ottla_metadata::{Access, AccessRecord, ConfigResource, Image, Limit, MetadataRecord, Mirror};
+use ottla_metadata::{
+    Access, AccessRecord, ConfigResource, Image, Limit, MetadataRecord, Mirror, StandbyKind,
+};
 use ottla_net::client::ClientError;
 use ottla_protocol::own::alter_mirrors::{AlterMirrorsResponse, MirrorEntry};
 use ottla_security::acl::{AclFilter, Permission};
@@ -60,82 +64,93 @@ impl MirrorDriver {
         }
         // One look for both sides of the comparison: what the operator changes meanwhile must not be changed back.
         let here = Arc::clone(&self.metadata.image().access);
-        let mut wanted = rules_of(source, &here).await?;
+        let mut told = BTreeSet::new();
+        let mut wanted = rules_of(source, &here, &mut told).await?;
         // A revoked ACL does not wait for the users.
-        let users = self.take_users(source, &mut wanted).await;
+        let users = self.take_users(source, &mut wanted, &mut told).await;
         // Another cluster may have come to have the source's address.
         source.list(id).await?;
-        for some in changes(&here, &wanted).chunks(CHANGES_AT_ONCE) {
-            let change = AlterMirrors::FollowAccess {
-                source_cluster_id: id.to_owned(),
-                records: some.to_vec(),
-            };
-            self.submit(change, None).await.map_err(|it| it.message)?;
+        let mut records = changes(&here, &wanted);
+        let mut held = Removals::of_access(told, &records);
+        self.admit(id, &mut held).await?;
+        records.retain(|it| effect_of(it).is_some_and(|it| !held.by_kind.contains_key(&it.0)));
+        for some in records.chunks(CHANGES_AT_ONCE) {
+            self.change_access(id, BTreeSet::new(), some.to_vec()).await?;
         }
-        users.and(self.follow_group_settings(source, id).await)
+        let groups = self.follow_group_settings(source, id, &mut held).await;
+        held.refuse("; ").and(users).and(groups)
     }
 
-    /// Names all that only this cluster has, and that it would lose once it is the standby of `mirror`. Fails if it cannot
-    /// be that.
+    /// Lets the kinds follow of which nothing is removed. Leaves in `removals` those that are held back.
+    async fn admit(&self, id: &str, removals: &mut Removals) -> Result<(), String> {
+        let image = self.metadata.image();
+        removals.by_kind.retain(|kind, _| !image.mirrors.follows(id, *kind));
+        let harmless = removals.by_kind.extract_if(.., |_, names| names.is_empty());
+        let kinds = BTreeSet::from_iter(harmless.map(|(kind, _)| kind));
+        self.change_access(id, kinds, Vec::new()).await
+    }
+
+    pub(super) async fn change_access(
+        &self,
+        id: &str,
+        kinds: BTreeSet<StandbyKind>,
+        records: Vec<AccessRecord>,
+    ) -> Result<(), String> {
+        if kinds.is_empty() && records.is_empty() {
+            return Ok(());
+        }
+        let change =
+            AlterMirrors::FollowAccess { source_cluster_id: id.to_owned(), kinds, records };
+        self.submit(change, None).await.map_err(|it| it.message)
+    }
+
+    /// What this cluster would lose by a start of `mirror`. That `copies_access`, or adds groups to a standby. Fails if
+    /// this cluster cannot be the standby.
     pub(super) async fn removed_by_standby(
         &self,
         source: &SourceView,
         mirror: &Mirror,
-    ) -> Result<Vec<String>, String> {
-        let (image, id) = (self.metadata.image(), &mirror.cluster_id);
-        // What follows the source already may lag behind it.
-        let followed = image.mirrors.sources.get(id).filter(|_| image.mirrors.is_standby_of(id));
-        let mut removed = match followed {
-            Some(_) => Vec::new(),
-            None => self.removed_access(source, &image).await?,
-        };
+        copies_access: bool,
+    ) -> Result<Removals, String> {
+        let (image, id, mut removals) =
+            (self.metadata.image(), &mirror.cluster_id, Removals::default());
+        if copies_access {
+            let mut told = BTreeSet::new();
+            let mut wanted = rules_of(source, &image.access, &mut told).await?;
+            self.take_users(source, &mut wanted, &mut told).await?;
+            if let Some(broker) =
+                image.broker_without_authorizer().filter(|_| !wanted.acls.is_empty())
+            {
+                return Err(format!(
+                    "the source has ACLs, and broker {broker} here would not enforce them: set authorizer.class.name"
+                ));
+            }
+            removals = Removals::of_access(told, &changes(&image.access, &wanted));
+            removals.by_kind.retain(|kind, _| !image.mirrors.follows(id, *kind));
+        }
+        let follows_groups = image.mirrors.follows(id, StandbyKind::GroupConfigs);
+        let followed = image.mirrors.sources.get(id).filter(|_| follows_groups);
         let mut here = group_settings(&image);
         here.retain(|name, _| {
             mirror.groups.matches(name) && followed.is_none_or(|it| !it.groups.matches(name))
         });
-        if !here.is_empty() {
-            for change in group_changes(source, &here, |name| here.contains_key(name)).await? {
-                let name = &change.group.name;
-                removed.extend(change.removed.iter().map(|key| format!("{key} of group {name}")));
-            }
-        }
-        Ok(removed)
-    }
-
-    async fn removed_access(
-        &self,
-        source: &SourceView,
-        image: &Image,
-    ) -> Result<Vec<String>, String> {
-        let mut wanted = rules_of(source, &image.access).await?;
-        self.take_users(source, &mut wanted).await?;
-        if let Some(broker) = image.broker_without_authorizer().filter(|_| !wanted.acls.is_empty())
+        if !here.is_empty()
+            && (copies_access || follows_groups)
+            && let Some(changes) = group_changes(source, &here, |it| here.contains_key(it)).await?
         {
-            return Err(format!(
-                "the source has ACLs, and broker {broker} here would not enforce them: set authorizer.class.name"
-            ));
+            removals.add_group_configs(changes.iter().map(GroupChange::removal));
         }
-        let removed =
-            changes(&image.access, &wanted).into_iter().filter_map(|record| match record {
-                AccessRecord::Acl { acl, is_there: false } => Some(format!("the ACL {acl}")),
-                AccessRecord::Scram { user, credential: None, .. } => {
-                    Some(format!("the user {user}"))
-                }
-                AccessRecord::Quota { entity, quantity, limit: None } => {
-                    let parts = entity
-                        .parts()
-                        .map(|(kind, it)| format!("{kind} {}", it.name().unwrap_or("<default>")));
-                    Some(format!("{} of {}", quantity.name(), Vec::from_iter(parts).join(" and ")))
-                }
-                _ => None,
-            });
-        // Users come last, and a sentence names only the first items. Nobody can read a password back.
-        Ok(removed.rev().collect())
+        Ok(removals)
     }
 
     /// Gives `wanted` the users of another Ottla. Kafka tells no credentials. Super users stay each cluster's own: the
     /// brokers log in as such.
-    async fn take_users(&self, source: &SourceView, wanted: &mut Access) -> Result<(), String> {
+    async fn take_users(
+        &self,
+        source: &SourceView,
+        wanted: &mut Access,
+        told: &mut BTreeSet<StandbyKind>,
+    ) -> Result<(), String> {
         if !source.is_ottla().await? {
             return Ok(());
         }
@@ -164,6 +179,7 @@ impl MirrorDriver {
         let kept = wanted.credentials.clone().into_iter().filter(|((user, _), _)| stays(user));
         wanted.credentials =
             kept.chain(theirs.into_iter().filter(|((user, _), _)| !stays(user))).collect();
+        told.insert(StandbyKind::Users);
         Ok(())
     }
 
@@ -195,11 +211,23 @@ impl MirrorDriver {
     }
 
     /// They say how a queue orders, delays and gives up its records.
-    async fn follow_group_settings(&self, source: &SourceView, id: &str) -> Result<(), String> {
+    async fn follow_group_settings(
+        &self,
+        source: &SourceView,
+        id: &str,
+        held: &mut Removals,
+    ) -> Result<(), String> {
         let (own, image) = (self.own_cluster()?, self.metadata.image());
         let Some(mirror) = image.mirrors.sources.get(id) else { return Ok(()) };
         let (here, mut refused) = (group_settings(&image), Vec::new());
-        for change in group_changes(source, &here, |name| mirror.groups.matches(name)).await? {
+        let changes = group_changes(source, &here, |name| mirror.groups.matches(name)).await?;
+        let Some(changes) = changes else { return Ok(()) };
+        held.add_group_configs(changes.iter().map(GroupChange::removal));
+        self.admit(id, held).await?;
+        if held.by_kind.contains_key(&StandbyKind::GroupConfigs) {
+            return Ok(());
+        }
+        for change in changes {
             if self.metadata.image().mirrors.is_standby_of(id) {
                 let altered = own.alter_config(&change.group, &change.set, &change.removed).await;
                 refused.extend(altered.err().map(|it| format!("{} ({it})", change.group.name)));
@@ -216,16 +244,23 @@ struct GroupChange {
     removed: Vec<String>,
 }
 
+impl GroupChange {
+    fn removal(&self) -> (&str, &[String]) {
+        (&self.group.name, &self.removed)
+    }
+}
+
 fn group_settings(image: &Image) -> BTreeMap<String, Settings> {
     let groups = image.configured().filter(|(it, _)| matches!(it, ConfigResource::Group(_)));
     groups.map(|(group, configs)| (group.name(), Settings::clone(configs))).collect()
 }
 
+/// None if the source cannot list its groups' settings.
 async fn group_changes(
     source: &SourceView,
     here: &BTreeMap<String, Settings>,
     is_wanted: impl Fn(&str) -> bool,
-) -> Result<Vec<GroupChange>, String> {
+) -> Result<Option<Vec<GroupChange>>, String> {
     let listing = async {
         match source.cluster.list_config_resources(ResourceType::Group).await {
             // Before Kafka 4.1.
@@ -235,7 +270,7 @@ async fn group_changes(
     };
     let mut changes = Vec::new();
     let Some(names) = within("the groups with settings", listing).await? else {
-        return Ok(changes);
+        return Ok(None);
     };
     let mut names = BTreeSet::from_iter(names.iter().chain(here.keys()));
     names.retain(|name| is_wanted(name));
@@ -251,11 +286,15 @@ async fn group_changes(
             changes.push(GroupChange { group, set, removed });
         }
     }
-    Ok(changes)
+    Ok(Some(changes))
 }
 
-/// This cluster's access, with the source's ACLs and quotas.
-async fn rules_of(source: &SourceView, here: &Access) -> Result<Access, String> {
+/// This cluster's access, with the source's ACLs and quotas. Notes the kinds that it has `told`.
+async fn rules_of(
+    source: &SourceView,
+    here: &Access,
+    told: &mut BTreeSet<StandbyKind>,
+) -> Result<Access, String> {
     let (cluster, mut wanted) = (&source.cluster, here.clone());
     let acls = async {
         match cluster.describe_acls(&AclFilter::default()).await {
@@ -266,7 +305,9 @@ async fn rules_of(source: &SourceView, here: &Access) -> Result<Access, String> 
     // A source without an authorizer says nothing about who may do what here.
     if let Some(acls) = within("its ACLs", acls).await? {
         wanted.acls = acls.into_iter().collect();
+        told.insert(StandbyKind::Acls);
     }
+    told.insert(StandbyKind::Quotas);
     wanted.quotas.clear();
     for (entity, quotas) in within("its quotas", cluster.describe_quotas(&[], false)).await? {
         for (name, limit) in quotas {

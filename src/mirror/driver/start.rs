@@ -67,20 +67,22 @@ impl MirrorDriver {
         survey
             .not_taken_along
             .extend(left_behind::of_cluster(&source, &listing, &config, is_standby).await);
-        if is_standby {
-            let removed = self.removed_by_standby(&source, &mirror).await.map_err(invalid)?;
-            survey.warnings.extend(judge_removals(request, removed).map_err(invalid)?);
-        }
+        let mut removals =
+            self.removed_by_standby(&source, &mirror, copies_access).await.map_err(invalid)?;
         survey
             .warnings
             .extend(groups_after_promotion(&image, &given).filter(|_| reversal.is_none()));
-        let mut response = response(&mirror.cluster_id, &listing, &matching, &survey);
+        let mut tails = Vec::new();
         if let Some(reversal) = &reversal {
             // What cannot be reversed is refused while it is still writable.
-            response.tails = self.tails(&source, reversal, false).await.map_err(invalid)?;
-            if !request.validate_only {
-                self.end_transactions(reversal).await.map_err(invalid)?;
-            }
+            tails = self.tails(&source, reversal, false).await.map_err(invalid)?;
+            removals.records = self.removed_heads(reversal, &tails).await.map_err(invalid)?;
+        }
+        survey.warnings.extend(removals.judge(request).map_err(invalid)?);
+        let mut response = response(&mirror.cluster_id, &listing, &matching, &survey);
+        response.tails = tails;
+        if let Some(reversal) = reversal.as_ref().filter(|_| !request.validate_only) {
+            self.end_transactions(reversal).await.map_err(invalid)?;
         }
         let (connection, last) =
             (given.connection.clone(), survey.new.last().map(|it| it.name.clone()));
@@ -107,6 +109,9 @@ impl MirrorDriver {
         };
         if !validate_only {
             self.link.await_image(DECISION_WAIT, is_there).await;
+            // What the source lacks of these kinds from now on was revoked there.
+            let judged = removals.by_kind.into_keys().collect();
+            self.change_access(&mirror.cluster_id, judged, Vec::new()).await.map_err(invalid)?;
         }
         if let Some(reversal) = reversal.filter(|_| !validate_only) {
             response.tails = self.tails(&source, &reversal, true).await.map_err(invalid)?;
@@ -269,22 +274,6 @@ fn judge_patterns(
         ));
     }
     faults
-}
-
-/// This cluster may have their only copy, so they go only if the operator agrees. Returns a warning then.
-fn judge_removals(
-    request: &AlterMirrorsRequest,
-    removed: Vec<String>,
-) -> Result<Option<String>, String> {
-    let advice = match request.action {
-        REVERSE_STANDBY if request.is_forced => {
-            return Ok(sentence("the source lacks these, so they are removed here", removed, ""));
-        }
-        REVERSE_STANDBY => "; add them there, or give them up with --allow-removal",
-        _ => "; remove them here, or add them there. Only super users may differ",
-    };
-    sentence("a standby has what its source has, and that lacks these", removed, advice)
-        .map_or(Ok(None), Err)
 }
 
 /// Notes the groups that match. Returns a sentence if the user lacks the right on some.

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use ottla_types::text::first_of;
 
 /// The most items in one sentence.
-const MOST_ITEMS: usize = 20;
+pub(super) const MOST_ITEMS: usize = 20;
 
 /// Returns the first items, and the number of the others.
 pub(super) fn list<T: Display>(items: impl IntoIterator<Item = T>) -> String {

@@ -48,7 +48,7 @@ message! {
         excluded_groups: Vec<Str> [0..];
         /// To start: of the topics here; -1: this cluster's default.
         replication_factor: i16 [0..] = -1;
-        /// To promote without waiting for what is missing. To reverse as a standby: to remove what the source lacks.
+        /// To promote without waiting for what is missing. To reverse: to remove what the source lacks, unsaved.
         is_forced: bool [0..];
         /// To truncate: those that a reversal has told, once their records are saved.
         tails: Vec<DivergentTail> [0.., tag 0];

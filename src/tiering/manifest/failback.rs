@@ -8,10 +8,12 @@ use super::format::Manifest;
 use super::series::{Series, own_source};
 use crate::context::TieringContext;
 use ottla_metadata::Image;
+use ottla_remote_store::StoreError;
 use ottla_types::TopicPartition;
 use ottla_types::text::first_of;
 
 const PATIENCE: Duration = Duration::from_secs(30);
+const PAUSE: Duration = Duration::from_millis(500);
 /// The most names in a sentence.
 const NAMED: usize = 5;
 
@@ -41,15 +43,14 @@ pub async fn await_truncations(context: &TieringContext) -> Result<(), String> {
     // Without the list of objects nothing was ever uploaded.
     let Some(source) = own_source(&image).filter(|_| !names.is_empty()) else { return Ok(()) };
     let written = async {
-        for looks in 1.. {
+        loop {
             let newest = Series::of(&parts.bucket, source.clone()).await?.newest().await?;
             names = truncated_since(&newest.manifest.unwrap_or_default(), &image);
             if names.is_empty() {
-                break;
+                return Ok::<_, StoreError>(());
             }
-            tokio::time::sleep(context.backoff(looks)).await;
+            tokio::time::sleep(PAUSE).await;
         }
-        Ok::<_, ottla_remote_store::StoreError>(())
     };
     let cause = match tokio::time::timeout(PATIENCE, written).await {
         Ok(Ok(())) => return Ok(()),

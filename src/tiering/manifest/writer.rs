@@ -1,5 +1,5 @@
 //! Writes a manifest in each interval, soon after other topics are tiered, and at once after a failback. The broker with
-//! the lowest id that is in service does it. Two at once do no harm.
+//! the lowest id that is in service does it. One that was replaced meanwhile stores nothing.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -99,8 +99,8 @@ impl ManifestWriter {
 
 impl Duty {
     fn is_behind(&self, context: &TieringContext) -> bool {
-        let image = context.parts.replicas.image();
-        self.last.as_ref().is_some_and(|last| !truncated_since(last, &image).is_empty())
+        let (image, none) = (context.parts.replicas.image(), Manifest::default());
+        !truncated_since(self.last.as_ref().unwrap_or(&none), &image).is_empty()
     }
 
     async fn write(
@@ -131,6 +131,11 @@ impl Duty {
             && last.stale.is_empty()
         {
             return Err(reason.to_string());
+        }
+        // Its manifest could hide a newer one of its successor.
+        let (image, node) = (parts.replicas.image(), parts.replicas.node_id());
+        if !parts.replicas.is_live() || source_if_writer(&image, node).is_none() {
+            return Err("another broker may write them now".to_owned());
         }
         let bytes = manifest.to_bytes().map_err(|it| it.to_string())?;
         series.append(bytes, parts.random.unique_uuid()).await.map_err(|it| it.to_string())?;

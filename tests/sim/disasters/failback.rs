@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ottla_client::mirrors::{MirrorStart, Promotion, PromotionProgress, ReverseAs};
+use ottla_client::mirrors::{MirrorStart, Promotion, PromotionProgress, ReverseOptions};
 use ottla_client::{ClientFailure, Cluster};
 use serde_json::Value;
 
@@ -12,7 +12,7 @@ use super::site::{Site, committed_in, end_of, expect_same, not_yet};
 
 /// Begins the values of a producer that writes to the former primary while it is reversed.
 const STRAY: &str = "stray";
-const STANDBY: ReverseAs = ReverseAs::Standby { allows_removal: false };
+const STANDBY: ReverseOptions = ReverseOptions { is_standby: true, allows_removal: false };
 /// The refusal for a transaction that an object has as committed, and that the failover has aborted.
 const UPLOADED_COMMIT: &str = "has a committed transaction at offset";
 

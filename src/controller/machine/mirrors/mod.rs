@@ -35,8 +35,8 @@ pub(super) fn alter(situation: &Situation<'_>, change: AlterMirrors) -> Decision
         AlterMirrors::Stop { source_cluster_id } => sources::stop(image, source_cluster_id),
         AlterMirrors::ReportDivergence { reports } => halts::report(situation, &reports),
         AlterMirrors::StartStandby(start) => standby::start(situation, start),
-        AlterMirrors::FollowAccess { source_cluster_id, records } => {
-            standby::follow_access(image, &source_cluster_id, records)
+        AlterMirrors::FollowAccess { source_cluster_id, kinds, records } => {
+            standby::follow_access(image, source_cluster_id, kinds, records)
         }
         AlterMirrors::Truncate { partitions } => standby::truncate(image, &partitions),
     };

@@ -1,7 +1,7 @@
 //! Standbys: their access follows the source. Topics that were this cluster's own follow it too, once they are reversed
 //! (rule `reversal`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::machine::decision::Groups;
@@ -12,7 +12,7 @@ use crate::machine::{ControllerRefusal, Reply, ReversedTopic, Situation, StartSt
 use ottla_metadata::features::{MIRROR_VERSION, STANDBYS_ARE_STORED};
 use ottla_metadata::{
     AccessRecord, Cause, Image, MetadataRecord, MirrorPhase, MirrorRecord, MirroredTopic,
-    Partition, Topic, Truncation, Truncations, topic_name,
+    Partition, StandbyKind, Topic, Truncation, Truncations, topic_name,
 };
 use ottla_types::{ErrorCode, PartitionId, TopicId, TopicIdPartition};
 
@@ -44,7 +44,10 @@ pub(super) fn start(
                 "This cluster is the standby of cluster {other}, and its ACLs cannot follow two."
             )));
         }
-        draft.push(MetadataRecord::Mirror(MirrorRecord::Standby { cluster_id }));
+        draft.push(MetadataRecord::Mirror(MirrorRecord::Standby {
+            cluster_id,
+            kinds: BTreeSet::new(),
+        }));
     }
     groups.extend(draft.reply(Reply::Done).groups);
     Ok(if validate_only { Vec::new() } else { groups })
@@ -141,13 +144,17 @@ fn raise_epoch(draft: &mut Draft, topic: &Topic, index: PartitionId) {
 
 pub(super) fn follow_access(
     image: &Image,
-    source: &str,
+    cluster_id: String,
+    kinds: BTreeSet<StandbyKind>,
     records: Vec<AccessRecord>,
 ) -> Result<Groups, ControllerRefusal> {
-    if !image.mirrors.is_standby_of(source) {
+    if !image.mirrors.is_standby_of(&cluster_id) {
         return Err(invalid("This cluster is not the source's standby any more.".to_owned()));
     }
     let mut draft = Draft::default();
+    if kinds.iter().any(|it| !image.mirrors.follows(&cluster_id, *it)) {
+        draft.push(MetadataRecord::Mirror(MirrorRecord::Standby { cluster_id, kinds }));
+    }
     draft.push_access(records.into_iter());
     Ok(draft.reply(Reply::Done).groups)
 }
