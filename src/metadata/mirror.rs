@@ -24,14 +24,14 @@ pub struct Mirrors {
     forced: OrdSet<TopicId>,
     /// The patterns that a source's topics no longer include, since the promotion of all. Never empty sets.
     former: OrdMap<String, BTreeSet<String>>,
-    /// The sources whose standby this cluster is, each with the kinds that follow it so far. A promotion ends that.
+    /// The sources whose standby this cluster is, each with the kinds that follow it. A promotion ends that.
     standbys: OrdMap<String, BTreeSet<StandbyKind>>,
     /// The topics that were this cluster's own before they were mirrored (rule `reversal`), each with its turn.
     reversed: OrdMap<TopicId, (i32, Arc<Truncations>)>,
 }
 
 /// What a standby copies beside topics and offsets. A kind begins to follow the source only when that removes nothing,
-/// or the operator has agreed. From then on, what the source lacks was revoked there.
+/// or the operator has agreed. For as long as the source then tells it, what that lacks was revoked there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum StandbyKind {
     Users = 0,
@@ -42,6 +42,15 @@ pub enum StandbyKind {
 
 impl StandbyKind {
     pub const ALL: [StandbyKind; 4] = [Self::Users, Self::Acls, Self::Quotas, Self::GroupConfigs];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Users => "users",
+            Self::Acls => "ACLs",
+            Self::Quotas => "quotas",
+            Self::GroupConfigs => "group configs",
+        }
+    }
 }
 
 pub type Truncations = BTreeMap<PartitionId, Truncation>;
@@ -158,7 +167,7 @@ pub enum MirrorRecord {
     /// Topics are promoted, each with the ends of its partitions. Their names join those that their
     /// mirror excludes: one that is deleted here must not come back.
     Promoted { topics: Vec<(TopicId, Vec<Offset>)> },
-    /// This cluster has become a source's standby, or more kinds follow that.
+    /// This cluster has become a source's standby, or other kinds follow that.
     Standby { cluster_id: String, kinds: BTreeSet<StandbyKind> },
     /// A topic is reversed. Each new truncation repeats the record.
     Reversed { topic_id: TopicId, turn: i32, truncations: Arc<Truncations> },
@@ -295,7 +304,7 @@ impl Mirrors {
                 topics.iter().try_for_each(|(id, ends)| self.promote(*id, ends))?;
             }
             MirrorRecord::Standby { cluster_id, kinds } => {
-                self.standbys.entry(cluster_id.clone()).or_default().extend(kinds);
+                self.standbys.insert(cluster_id.clone(), kinds.clone());
             }
             MirrorRecord::Reversed { topic_id, turn, truncations } => {
                 self.topics.get(topic_id).ok_or(*topic_id)?;

@@ -151,10 +151,10 @@ class Site(Side):
         expect_words(self.mirror("status"), "Nothing is mirrored")
         self.put(name, [value])
 
-    def unmirrored(self, user: str) -> list[str]:
+    def metric(self, name: str, user: str) -> list[str]:
         headers = {"Authorization": "Basic " + base64.b64encode(f"{user}:{PASSWORD}".encode()).decode()}
         with urllib.request.urlopen(urllib.request.Request(f"{self.nodes[0].url}/metrics", headers=headers), timeout=30) as response:
-            return re.findall(r'^ottla_mirror_unmirrored_topics\{source="[^"]+"\} (\d+)$', response.read().decode(), re.MULTILINE)
+            return re.findall(rf"^ottla_mirror_{name}\S* (\d+)$", response.read().decode(), re.MULTILINE)
 
 
 @contextlib.contextmanager
@@ -414,10 +414,12 @@ def standby_own_users(folder: Path) -> None:
 def standby_late_authorizer(folder: Path) -> None:
     """East gets its authorizer when west is its standby already. West's own ACL stays until east has it too."""
     with two_sites(folder) as (east, west):
+        config = east.nodes[0].config
+        lines = config.read_text().splitlines(keepends=True)
 
-        def restart_east(settings: dict) -> None:
+        def restart_east(has_authorizer: bool) -> None:
             east.kill()
-            east.more_settings = settings
+            config.write_text("".join(it for it in lines if has_authorizer or not it.startswith("authorizer")))
             east.start_ottla()
 
         def change(site: Site, action: str, user: str) -> None:
@@ -426,18 +428,33 @@ def standby_late_authorizer(folder: Path) -> None:
         def expect_acls(*users: str) -> None:
             expect_equal("the users with ACLs", sorted(re.findall(r"User:(\w+)", west.tool("acls", "--list"))), list(users))
 
+        def expect_in_the_way(user: str) -> None:
+            status = ottla("mirror", "status", "--bootstrap-server", west.running()[0].address, check=False)
+            expect_words(status.stdout, f"ACLs that the source lacks.*{user}")
+
         east.create("orders")
-        restart_east({"authorizer.class.name": ""})
+        restart_east(has_authorizer=False)
         change(west, "--add", "alice")
         west.follow(east, "--standby", "--topic", "*")
-        restart_east({})
+        restart_east(has_authorizer=True)
         change(east, "--add", "bob")
-        soon("the problem", lambda: expect_words(ottla("mirror", "status", "--bootstrap-server", west.running()[0].address, check=False).stdout, "ACLs that the source lacks.*alice"))
+        soon("the problem", lambda: expect_in_the_way("alice"))
         expect_acls("alice")
+        west.configure("users", "ANONYMOUS", "--add-config", f"SCRAM-SHA-512=[password={PASSWORD}]")
+        expect_equal("the alert", west.metric("standby_stale", "ANONYMOUS"), ["1"])
         change(east, "--add", "alice")
         soon("the copy", lambda: expect_acls("alice", "bob"))
         change(east, "--remove", "alice")
         soon("the revocation", lambda: expect_acls("bob"))
+        soon("the metric", lambda: expect_equal("the alert", west.metric("standby_stale", "ANONYMOUS"), ["0"]))
+
+        # So it is each time that the authorizer comes back.
+        restart_east(has_authorizer=False)
+        soon("the warning", lambda: expect_words(west.mirror("promote", "--now", "--dry-run"), "not followed the source: ACLs"))
+        change(west, "--add", "carol")
+        restart_east(has_authorizer=True)
+        soon("the problem", lambda: expect_in_the_way("carol"))
+        expect_acls("bob", "carol")
 
 
 def standby_mistakes(folder: Path) -> None:
@@ -459,10 +476,10 @@ def standby_mistakes(folder: Path) -> None:
         west.dismiss("bob")
         east.tool("acls", "--add", "--allow-principal", "User:alice", "--operation", "Describe", "--cluster")
         west.follow(east, "--standby", "--topic", "orders")
-        soon("the metric", lambda: expect_equal("topics that are not mirrored", west.unmirrored("alice"), ["1"]))
+        soon("the metric", lambda: expect_equal("topics that are not mirrored", west.metric("unmirrored_topics", "alice"), ["1"]))
         expect_words(west.mirror("status"), "not mirrored.*forgotten")
         west.follow(east, "--topic", "forgotten")
-        soon("the metric", lambda: expect_equal("topics that are not mirrored", west.unmirrored("alice"), ["0"]))
+        soon("the metric", lambda: expect_equal("topics that are not mirrored", west.metric("unmirrored_topics", "alice"), ["0"]))
 
         expect_words(east.reverse(west, "--save-to", saved, code=1), "promote")
         east.expect_own("orders-0", "early-6")

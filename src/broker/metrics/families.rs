@@ -123,6 +123,7 @@ families! {
     MIRROR_HALTED Gauge "ottla_mirror_halted_partitions" [] "Mirrored partitions led here that take no more records: the source has other ones, or some that cannot be stored.";
     MIRROR_WAITING Gauge "ottla_mirror_waiting_partitions" [] "Mirrored partitions led here that get no records for a reason that may pass, such as a source that cannot be reached.";
     MIRROR_UNMIRRORED Gauge "ottla_mirror_unmirrored_topics" ["source"] "Topics of a source, by its cluster id, that are not mirrored here: no pattern matches them, or they cannot be created. One broker reports them.";
+    MIRROR_STANDBY_STALE Gauge "ottla_mirror_standby_stale" [] "1 while this cluster, as a standby, cannot copy some of its source's ACLs, quotas, users or group configs. One broker reports it.";
 
     REMOTE_REQUESTS Counter "ottla_remote_requests_total" ["kind"] "Requests to the store, as stores bill them: put (each step of an upload), get, head, list, delete. Each attempt counts.";
     REMOTE_FAILURES Counter "ottla_remote_failed_requests_total" [] "Those that failed, also if the next attempt succeeded.";

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::families::{
-    MIRROR_HALTED, MIRROR_LAG, MIRROR_LAG_SECONDS, MIRROR_UNMIRRORED, MIRROR_WAITING,
+    MIRROR_HALTED, MIRROR_LAG, MIRROR_LAG_SECONDS, MIRROR_STANDBY_STALE, MIRROR_UNMIRRORED,
+    MIRROR_WAITING,
 };
 use super::page::{Page, Value};
 use ottla_mirror::{MirrorDriver, PartitionStatus};
@@ -32,6 +33,7 @@ pub(super) fn write_metrics(page: &mut Page<'_>, driver: Option<&MirrorDriver>) 
     let problems = || statuses.iter().filter_map(|it| it.problem.as_ref());
     page.gauge(&MIRROR_HALTED, problems().filter(|it| it.is_halted).count())?;
     page.gauge(&MIRROR_WAITING, problems().filter(|it| !it.is_halted).count())?;
+    page.gauge(&MIRROR_STANDBY_STALE, usize::from(driver.is_some_and(MirrorDriver::is_stale)))?;
     let mut unmirrored = page.family(&MIRROR_UNMIRRORED)?;
     for (source, count) in driver.map(MirrorDriver::unmirrored_topics).unwrap_or_default() {
         unmirrored.gauge(&[Value::Text(&source)], signed(count as u64))?;

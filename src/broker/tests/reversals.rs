@@ -72,8 +72,9 @@ async fn start_unchecked(east: &Side, west: &Side, reversed: Vec<ReversedTopic>)
         groups: NamePatterns { included: ["*".to_owned()].into(), excluded: [].into() },
         replication_factor: None,
     };
-    let (topics, copies_access) = (Vec::new(), reversed.is_empty());
-    let start = StartStandby { mirror, topics, reversed, copies_access, validate_only: false };
+    let (topics, copies_access, kinds) = (Vec::new(), reversed.is_empty(), [].into());
+    let start =
+        StartStandby { mirror, topics, reversed, copies_access, kinds, validate_only: false };
     east.submit(AlterMirrors::StartStandby(start)).await;
 }
 
@@ -251,6 +252,7 @@ async fn failback_gives_up_old_records_only_if_they_have_expired_or_that_is_allo
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn standby_keeps_what_it_had_before_its_source_told_that_kind() {
     let (east, west) = pair().await;
+    west.create("orders").await;
     set(&east, workers(), OFFSET_RESET, "earliest").await;
     // As if the source had been too old to tell at the start.
     start_unchecked(&east, &west, Vec::new()).await;
@@ -261,6 +263,14 @@ async fn standby_keeps_what_it_had_before_its_source_told_that_kind() {
     })
     .await;
     assert_eq!(offset_reset(&east).await, "earliest");
+    east.caught_up("orders", 0).await;
+    let report = east.client.promote_mirrored(&Promotion::default()).await.unwrap();
+    let is_named = report.missing.iter().any(|it| it.is_lasting && it.sentence.contains("workers"));
+    assert!(is_named, "{report:?}");
+    let report =
+        east.client.promote_mirrored(&Promotion { is_dry_run: true, ..forced() }).await.unwrap();
+    let warning = "have not followed the source: ACLs, group configs;";
+    assert!(report.warnings.iter().any(|it| it.contains(warning)), "{report:?}");
 
     let value = "by_duration:PT1H";
     set(&west, workers(), OFFSET_RESET, value).await;

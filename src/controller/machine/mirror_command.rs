@@ -40,11 +40,11 @@ pub enum AlterMirrors {
     ReportDivergence { reports: Vec<DivergenceReport> },
     /// As `Start`, with what only a standby has.
     StartStandby(StartStandby),
-    /// Changes ACLs, quotas and users as the source has, and lets more `kinds` follow it. It is refused unless this
+    /// Changes ACLs, quotas and users as the source has, and whether `kinds` follow it. It is refused unless this
     /// cluster is its standby.
     FollowAccess {
         source_cluster_id: String,
-        kinds: BTreeSet<StandbyKind>,
+        kinds: BTreeMap<StandbyKind, bool>,
         records: Vec<AccessRecord>,
     },
     /// Lets halted partitions of reversed topics go on, without the records that only they have. Each truncation counts
@@ -59,6 +59,8 @@ pub struct StartStandby {
     pub topics: Vec<NewMirroredTopic>,
     pub reversed: Vec<ReversedTopic>,
     pub copies_access: bool,
+    /// If so, the kinds that begin to follow: they lose nothing by that, or the operator agrees.
+    pub kinds: BTreeSet<StandbyKind>,
     pub validate_only: bool,
 }
 

@@ -38,9 +38,9 @@ pub(super) fn change(before: &Image, record: &MirrorRecord) -> Option<String> {
             let ids: Vec<TopicId> = topics.iter().map(|(id, _)| *id).collect();
             format!("promoted, producers may write to {}", named(&ids))
         }
-        MirrorRecord::Standby { kinds, .. } if !kinds.is_empty() => return None,
-        MirrorRecord::Standby { cluster_id, .. } => {
-            format!("ACLs, quotas, users and settings of groups follow cluster {cluster_id}")
+        MirrorRecord::Standby { cluster_id, kinds } => {
+            let names = Vec::from_iter(kinds.iter().map(|it| it.name())).join(", ");
+            format!("standby of cluster {cluster_id}, with its {names}")
         }
         MirrorRecord::Reversed { topic_id, truncations, .. } => {
             let known = before.mirrors.truncations(*topic_id);

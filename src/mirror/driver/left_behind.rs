@@ -33,7 +33,7 @@ pub(super) async fn of_cluster(
     let share_groups =
         groups.unwrap_or_default().into_iter().filter(|it| it.is_share() && !is_standby);
     let (acls, quotas) = (acls.ok().filter(|_| !is_standby), quotas.ok().filter(|_| !is_standby));
-    let has_users = is_standby && source.is_ottla().await == Ok(true);
+    let has_users = is_standby && source.tells_users().await == Ok(true);
     let users = users.ok().filter(|_| !has_users);
     // Every cluster has its own of Kafka's, and the other sentences say what they hold.
     let internal =

@@ -80,6 +80,11 @@ impl MirrorDriver {
             .collect()
     }
 
+    /// True if the last round of a standby has not copied all access. False unless this broker is the driver.
+    pub fn is_stale(&self) -> bool {
+        self.findings.lock().values().any(|it| it.standby_problem.is_some())
+    }
+
     pub(super) fn note(&self, source: &str, change: impl FnOnce(&mut Findings)) {
         change(self.findings.lock().entry(source.to_owned()).or_default());
     }

@@ -8,6 +8,7 @@ use crate::driver::groups::Groups;
 use crate::driver::parts::{DECISION_WAIT, MirrorDriver, invalid};
 use crate::driver::readiness::{Lacks, SourceState};
 use crate::driver::source_view::{SourceView, topics_from};
+use crate::driver::standby::warnings_at_failover;
 use crate::driver::topics::{Matching, takes_more_topics};
 use crate::driver::words::{list, sentence};
 use ottla_client::mirrors::{GroupState, MirrorStatus, Missing, PromotionProgress, SourceStatus};
@@ -167,6 +168,17 @@ impl MirrorDriver {
         verdict.missing.extend(Lacks::of(topics, &status, state).sentences(is_forced));
         if let Some(source) = status.sources.iter().find(|it| it.cluster_id == mirror.cluster_id) {
             judge_groups(source, is_forced, verdict);
+        }
+        if image.mirrors.is_standby_of(&mirror.cluster_id) {
+            if is_forced {
+                verdict.warnings.extend(warnings_at_failover(image, &mirror.cluster_id));
+            } else if let Ok((view, _)) = &seen {
+                // The last round before the promotion would fail for these.
+                match self.removed_by_standby(view, mirror, true).await {
+                    Ok(held) => verdict.add(held.refuse("; ").err(), true),
+                    Err(reason) => verdict.add(Some(reason), false),
+                }
+            }
         }
         match seen {
             Err(reason) if is_forced => {

@@ -79,7 +79,7 @@ impl Removals {
     }
 
     fn refuse_with(&self, advice: &str, separator: &str) -> Result<(), String> {
-        let sentences = self.lists().filter_map(|(title, names)| sentence(title, names, ""));
+        let sentences = self.lists().filter_map(|(title, names)| sentence(&title, names, ""));
         match Vec::from_iter(sentences).join(separator) {
             none if none.is_empty() => Ok(()),
             all => Err(format!("{all}{separator}{advice}")),
@@ -87,17 +87,12 @@ impl Removals {
     }
 
     /// One for each kind, so that many ACLs hide no user.
-    fn lists(&self) -> impl Iterator<Item = (&'static str, Vec<&String>)> {
+    fn lists(&self) -> impl Iterator<Item = (String, Vec<&String>)> {
         let of_kinds = self.by_kind.iter().map(|(kind, names)| {
-            let title = match kind {
-                StandbyKind::Users => "users that the source lacks",
-                StandbyKind::Acls => "ACLs that the source lacks",
-                StandbyKind::Quotas => "quotas that the source lacks",
-                StandbyKind::GroupConfigs => "group configs that the source lacks",
-            };
-            (title, Vec::from_iter(names))
+            (format!("{} that the source lacks", kind.name()), Vec::from_iter(names))
         });
-        let records = ("old records that the source has deleted", Vec::from_iter(&self.records));
+        let records =
+            ("old records that the source has deleted".to_owned(), Vec::from_iter(&self.records));
         std::iter::once(records).chain(of_kinds)
     }
 }

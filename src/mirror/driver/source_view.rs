@@ -157,8 +157,12 @@ impl SourceView {
     pub async fn is_ottla(&self) -> Result<bool, String> {
         // 0.3.0 shows it only by this feature, once it has a mirror.
         let features = || within("its features", self.cluster.features(None));
-        Ok(within("its APIs", self.cluster.serves_standbys()).await?
-            || features().await?.all.contains_key(MIRROR_VERSION))
+        Ok(self.tells_users().await? || features().await?.all.contains_key(MIRROR_VERSION))
+    }
+
+    /// False for Kafka and for 0.3.0, which give out no credentials.
+    pub async fn tells_users(&self) -> Result<bool, String> {
+        within("its APIs", self.cluster.serves_standbys()).await
     }
 
     /// False if it has no DescribeConfigs.

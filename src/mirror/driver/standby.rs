@@ -70,35 +70,45 @@ impl MirrorDriver {
         let users = self.take_users(source, &mut wanted, &mut told).await;
         // Another cluster may have come to have the source's address.
         source.list(id).await?;
+        let enforced = check_enforced(&self.metadata.image(), &wanted);
         let mut records = changes(&here, &wanted);
         let mut held = Removals::of_access(told, &records);
-        self.admit(id, &mut held).await?;
+        let asked = [StandbyKind::Acls, StandbyKind::Quotas].into_iter();
+        self.admit(id, asked.chain(users.is_ok().then_some(StandbyKind::Users)), &mut held).await?;
         records.retain(|it| effect_of(it).is_some_and(|it| !held.by_kind.contains_key(&it.0)));
         for some in records.chunks(CHANGES_AT_ONCE) {
-            self.change_access(id, BTreeSet::new(), some.to_vec()).await?;
+            self.change_access(id, BTreeMap::new(), some.to_vec()).await?;
         }
         let groups = self.follow_group_settings(source, id, &mut held).await;
-        held.refuse("; ").and(users).and(groups)
+        held.refuse("; ").and(enforced).and(users).and(groups)
     }
 
-    /// Lets the kinds follow of which nothing is removed. Leaves in `removals` those that are held back.
-    async fn admit(&self, id: &str, removals: &mut Removals) -> Result<(), String> {
-        let image = self.metadata.image();
-        removals.by_kind.retain(|kind, _| !image.mirrors.follows(id, *kind));
-        let harmless = removals.by_kind.extract_if(.., |_, names| names.is_empty());
-        let kinds = BTreeSet::from_iter(harmless.map(|(kind, _)| kind));
-        self.change_access(id, kinds, Vec::new()).await
-    }
-
-    pub(super) async fn change_access(
+    /// Of the kinds for which the source was `asked`, lets those follow that lose nothing, and ends that for those that it
+    /// has not told. Leaves in `removals` those that are held back.
+    async fn admit(
         &self,
         id: &str,
-        kinds: BTreeSet<StandbyKind>,
+        asked: impl Iterator<Item = StandbyKind>,
+        removals: &mut Removals,
+    ) -> Result<(), String> {
+        let (image, mut kinds) = (self.metadata.image(), BTreeMap::new());
+        for kind in asked {
+            match (image.mirrors.follows(id, kind), removals.by_kind.remove(&kind)) {
+                (true, None) => _ = kinds.insert(kind, false),
+                (false, Some(names)) if names.is_empty() => _ = kinds.insert(kind, true),
+                (false, Some(names)) => _ = removals.by_kind.insert(kind, names),
+                (true, Some(_)) | (false, None) => {}
+            }
+        }
+        if kinds.is_empty() { Ok(()) } else { self.change_access(id, kinds, Vec::new()).await }
+    }
+
+    async fn change_access(
+        &self,
+        id: &str,
+        kinds: BTreeMap<StandbyKind, bool>,
         records: Vec<AccessRecord>,
     ) -> Result<(), String> {
-        if kinds.is_empty() && records.is_empty() {
-            return Ok(());
-        }
         let change =
             AlterMirrors::FollowAccess { source_cluster_id: id.to_owned(), kinds, records };
         self.submit(change, None).await.map_err(|it| it.message)
@@ -118,13 +128,7 @@ impl MirrorDriver {
             let mut told = BTreeSet::new();
             let mut wanted = rules_of(source, &image.access, &mut told).await?;
             self.take_users(source, &mut wanted, &mut told).await?;
-            if let Some(broker) =
-                image.broker_without_authorizer().filter(|_| !wanted.acls.is_empty())
-            {
-                return Err(format!(
-                    "the source has ACLs, and broker {broker} here would not enforce them: set authorizer.class.name"
-                ));
-            }
+            check_enforced(&image, &wanted)?;
             removals = Removals::of_access(told, &changes(&image.access, &wanted));
             removals.by_kind.retain(|kind, _| !image.mirrors.follows(id, *kind));
         }
@@ -143,15 +147,15 @@ impl MirrorDriver {
         Ok(removals)
     }
 
-    /// Gives `wanted` the users of another Ottla. Kafka tells no credentials. Super users stay each cluster's own: the
-    /// brokers log in as such.
+    /// Gives `wanted` the users of a source that tells them. Super users stay each cluster's own: the brokers log in
+    /// as such.
     async fn take_users(
         &self,
         source: &SourceView,
         wanted: &mut Access,
         told: &mut BTreeSet<StandbyKind>,
     ) -> Result<(), String> {
-        if !source.is_ottla().await? {
+        if !source.tells_users().await? {
             return Ok(());
         }
         let listed = within("its users", source.cluster.describe_passwords(None)).await?;
@@ -221,19 +225,38 @@ impl MirrorDriver {
         let Some(mirror) = image.mirrors.sources.get(id) else { return Ok(()) };
         let (here, mut refused) = (group_settings(&image), Vec::new());
         let changes = group_changes(source, &here, |name| mirror.groups.matches(name)).await?;
-        let Some(changes) = changes else { return Ok(()) };
-        held.add_group_configs(changes.iter().map(GroupChange::removal));
-        self.admit(id, held).await?;
+        if let Some(changes) = &changes {
+            held.add_group_configs(changes.iter().map(GroupChange::removal));
+        }
+        self.admit(id, [StandbyKind::GroupConfigs].into_iter(), held).await?;
         if held.by_kind.contains_key(&StandbyKind::GroupConfigs) {
             return Ok(());
         }
-        for change in changes {
+        for change in changes.unwrap_or_default() {
             if self.metadata.image().mirrors.is_standby_of(id) {
                 let altered = own.alter_config(&change.group, &change.set, &change.removed).await;
                 refused.extend(altered.err().map(|it| format!("{} ({it})", change.group.name)));
             }
         }
         sentence("this cluster refuses the settings of groups", refused, "").map_or(Ok(()), Err)
+    }
+}
+
+/// What a forced promotion has to say about access. The source may be gone, so this is from the metadata alone.
+pub(super) fn warnings_at_failover(image: &Image, id: &str) -> Vec<String> {
+    let behind = StandbyKind::ALL.into_iter().filter(|it| !image.mirrors.follows(id, *it));
+    let advice = "; make its changes and revocations here";
+    let behind =
+        sentence("these have not followed the source", behind.map(StandbyKind::name), advice);
+    behind.into_iter().chain(check_enforced(image, &image.access).err()).collect()
+}
+
+fn check_enforced(image: &Image, access: &Access) -> Result<(), String> {
+    match image.broker_without_authorizer().filter(|_| !access.acls.is_empty()) {
+        Some(broker) => Err(format!(
+            "the source has ACLs, and broker {broker} here would not enforce them: set authorizer.class.name"
+        )),
+        None => Ok(()),
     }
 }
 

@@ -96,6 +96,7 @@ impl MirrorDriver {
                     topics,
                     reversed,
                     copies_access,
+                    kinds: removals.by_kind.into_keys().collect(),
                     validate_only,
                 })
             }
@@ -109,9 +110,6 @@ impl MirrorDriver {
         };
         if !validate_only {
             self.link.await_image(DECISION_WAIT, is_there).await;
-            // What the source lacks of these kinds from now on was revoked there.
-            let judged = removals.by_kind.into_keys().collect();
-            self.change_access(&mirror.cluster_id, judged, Vec::new()).await.map_err(invalid)?;
         }
         if let Some(reversal) = reversal.filter(|_| !validate_only) {
             response.tails = self.tails(&source, &reversal, true).await.map_err(invalid)?;

@@ -36,7 +36,7 @@ pub(super) fn alter(situation: &Situation<'_>, change: AlterMirrors) -> Decision
         AlterMirrors::ReportDivergence { reports } => halts::report(situation, &reports),
         AlterMirrors::StartStandby(start) => standby::start(situation, start),
         AlterMirrors::FollowAccess { source_cluster_id, kinds, records } => {
-            standby::follow_access(image, source_cluster_id, kinds, records)
+            standby::follow_access(image, source_cluster_id, &kinds, records)
         }
         AlterMirrors::Truncate { partitions } => standby::truncate(image, &partitions),
     };

@@ -1,7 +1,7 @@
 //! Standbys: their access follows the source. Topics that were this cluster's own follow it too, once they are reversed
 //! (rule `reversal`).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::machine::decision::Groups;
@@ -20,7 +20,7 @@ pub(super) fn start(
     situation: &Situation<'_>,
     start: StartStandby,
 ) -> Result<Groups, ControllerRefusal> {
-    let StartStandby { mirror, topics, reversed, copies_access, validate_only } = start;
+    let StartStandby { mirror, topics, reversed, copies_access, kinds, validate_only } = start;
     let (image, cluster_id) = (situation.image, mirror.cluster_id.clone());
     let mut groups = sources::start(situation, mirror, &topics, &reversed)?;
     let mut draft = Draft::default();
@@ -37,17 +37,19 @@ pub(super) fn start(
     for topic in &reversed {
         reverse(image, &cluster_id, topic, &mut draft)?;
     }
-    if copies_access && !image.mirrors.is_standby_of(&cluster_id) {
-        let other = image.mirrors.sources.keys().find(|it| image.mirrors.is_standby_of(it));
-        if let Some(other) = other {
+    if copies_access {
+        let known = image.mirrors.sources.keys().find(|it| image.mirrors.is_standby_of(it));
+        if let Some(other) = known.filter(|it| **it != cluster_id) {
             return Err(invalid(format!(
                 "This cluster is the standby of cluster {other}, and its ACLs cannot follow two."
             )));
         }
-        draft.push(MetadataRecord::Mirror(MirrorRecord::Standby {
+        push_kinds(
+            &mut draft,
+            image,
             cluster_id,
-            kinds: BTreeSet::new(),
-        }));
+            &kinds.into_iter().map(|it| (it, true)).collect(),
+        );
     }
     groups.extend(draft.reply(Reply::Done).groups);
     Ok(if validate_only { Vec::new() } else { groups })
@@ -145,18 +147,34 @@ fn raise_epoch(draft: &mut Draft, topic: &Topic, index: PartitionId) {
 pub(super) fn follow_access(
     image: &Image,
     cluster_id: String,
-    kinds: BTreeSet<StandbyKind>,
+    kinds: &BTreeMap<StandbyKind, bool>,
     records: Vec<AccessRecord>,
 ) -> Result<Groups, ControllerRefusal> {
     if !image.mirrors.is_standby_of(&cluster_id) {
         return Err(invalid("This cluster is not the source's standby any more.".to_owned()));
     }
     let mut draft = Draft::default();
-    if kinds.iter().any(|it| !image.mirrors.follows(&cluster_id, *it)) {
-        draft.push(MetadataRecord::Mirror(MirrorRecord::Standby { cluster_id, kinds }));
-    }
+    push_kinds(&mut draft, image, cluster_id, kinds);
     draft.push_access(records.into_iter());
     Ok(draft.reply(Reply::Done).groups)
+}
+
+/// Makes this cluster a standby, or changes which kinds follow. Those that `changes` lacks stay as they are.
+fn push_kinds(
+    draft: &mut Draft,
+    image: &Image,
+    cluster_id: String,
+    changes: &BTreeMap<StandbyKind, bool>,
+) {
+    let follows = |kind: &StandbyKind| image.mirrors.follows(&cluster_id, *kind);
+    if !image.mirrors.is_standby_of(&cluster_id)
+        || changes.iter().any(|(it, does)| follows(it) != *does)
+    {
+        let all = StandbyKind::ALL.into_iter();
+        let kinds =
+            all.filter(|it| changes.get(it).copied().unwrap_or_else(|| follows(it))).collect();
+        draft.push(MetadataRecord::Mirror(MirrorRecord::Standby { cluster_id, kinds }));
+    }
 }
 
 fn find(image: &Image, id: TopicId) -> Result<&Topic, ControllerRefusal> {

@@ -561,6 +561,7 @@ fn rule_reversal_truncates_only_what_was_saved_from_the_present_leader() {
         topics: Vec::new(),
         reversed: vec![crate::machine::ReversedTopic { topic_id, turn: 1, source_topic_id: None }],
         copies_access: false,
+        kinds: [].into(),
         validate_only: false,
     }));
     let halted = epoch(&world);
