@@ -8,7 +8,6 @@ use super::transactions::{end, take, topic_id, write};
 use ottla_client::configs::{Resource, ResourceType};
 use ottla_client::mirrors::{MirrorStart, Promotion, ReverseOptions};
 use ottla_controller::machine::{AlterMirrors, ReversedTopic, StartStandby};
-use ottla_metadata::StandbyKind::GroupConfigs;
 use ottla_metadata::{Mirror, NamePatterns, SourceConnection};
 use ottla_protocol::own::restore_cluster::RestoreClusterRequest;
 use ottla_remote_store::{MemoryStore, StoreCondition};
@@ -151,11 +150,6 @@ async fn failback_removes_settings_of_groups_only_if_that_is_allowed() {
     // The group is left out at first, and added to the standby later.
     let others = MirrorStart { groups: vec!["billing".to_owned()], ..from_west.clone() };
     east.client.reverse_mirror(&others, refused).await.unwrap();
-    until("group configs that follow", async || {
-        let image = east.node.server().controller().metadata().image();
-        image.mirrors.follows(image.mirrors.sources.keys().next()?, GroupConfigs).then_some(())
-    })
-    .await;
     let refusal = east.client.start_mirror(&from_west).await.unwrap_err().to_string();
     assert!(refusal.contains("of group workers"), "{refusal}");
 
@@ -269,7 +263,7 @@ async fn standby_keeps_what_it_had_before_its_source_told_that_kind() {
     assert!(is_named, "{report:?}");
     let report =
         east.client.promote_mirrored(&Promotion { is_dry_run: true, ..forced() }).await.unwrap();
-    let warning = "have not followed the source: ACLs, group configs;";
+    let warning = "may differ from the source's: ACLs, group configs;";
     assert!(report.warnings.iter().any(|it| it.contains(warning)), "{report:?}");
 
     let value = "by_duration:PT1H";

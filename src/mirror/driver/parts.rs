@@ -1,6 +1,6 @@
 //! What the driver's loops and the handlers share.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use ottla_client::mirrors::MirrorStatus;
 use ottla_config::LiveConfig;
 use ottla_controller::machine::{AlterMirrors, Command, ControllerRefusal, Reply};
 use ottla_controller::{Controller, Submitter};
-use ottla_metadata::{Image, MetadataSource, SourceConnection};
+use ottla_metadata::{Image, MetadataSource, SourceConnection, StandbyKind};
 use ottla_net::server::RequestContext;
 use ottla_node::controller_link::ControllerLink;
 use ottla_node::own_client::OwnClient;
@@ -47,6 +47,8 @@ pub struct Findings {
     pub problems: Vec<String>,
     /// Why ACLs, quotas, users or settings of groups do not follow it.
     pub standby_problem: Option<String>,
+    /// What a standby keeps, as the source has lacked it in every round so far.
+    pub kept: BTreeMap<StandbyKind, BTreeSet<String>>,
     /// Its topics that are not here. None before it has answered.
     pub unmirrored: Option<Vec<TopicName>>,
     /// What the source has beyond that which was promoted, a sentence each.

@@ -16,7 +16,7 @@ pub(super) struct Removals {
 }
 
 /// The kind that a record changes, and the name of what it removes.
-pub(super) fn effect_of(record: &AccessRecord) -> Option<(StandbyKind, Option<String>)> {
+fn effect_of(record: &AccessRecord) -> Option<(StandbyKind, Option<String>)> {
     Some(match record {
         AccessRecord::Acl { acl, is_there } => {
             (StandbyKind::Acls, (!is_there).then(|| acl.to_string()))
@@ -36,6 +36,10 @@ pub(super) fn effect_of(record: &AccessRecord) -> Option<(StandbyKind, Option<St
     })
 }
 
+fn name_of_config(group: &str, key: &str) -> String {
+    format!("{key} of group {group}")
+}
+
 impl Removals {
     pub fn of_access(told: BTreeSet<StandbyKind>, records: &[AccessRecord]) -> Self {
         let mut by_kind = BTreeMap::from_iter(told.into_iter().map(|it| (it, BTreeSet::new())));
@@ -49,8 +53,21 @@ impl Removals {
     pub fn add_group_configs<'a>(&mut self, groups: impl Iterator<Item = (&'a str, &'a [String])>) {
         let names = self.by_kind.entry(StandbyKind::GroupConfigs).or_default();
         for (group, keys) in groups {
-            names.extend(keys.iter().map(|key| format!("{key} of group {group}")));
+            names.extend(keys.iter().map(|key| name_of_config(group, key)));
         }
+    }
+
+    /// True if `record` removes one of them.
+    pub fn has_access(&self, record: &AccessRecord) -> bool {
+        matches!(effect_of(record), Some((kind, Some(name))) if self.has(kind, &name))
+    }
+
+    pub fn has_group_config(&self, group: &str, key: &str) -> bool {
+        self.has(StandbyKind::GroupConfigs, &name_of_config(group, key))
+    }
+
+    fn has(&self, kind: StandbyKind, name: &str) -> bool {
+        self.by_kind.get(&kind).is_some_and(|names| names.contains(name))
     }
 
     /// Fails if there are any.

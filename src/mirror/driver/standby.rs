@@ -1,12 +1,12 @@
 //! A standby's ACLs, quotas, users and settings of groups are the source's, until the first promotion. What the source
 //! lacks is removed here: an ACL that was revoked there must not be in force after a failover. What was here before
-//! the source first told its kind was never revoked, and holds that kind back.
+//! the source first told its kind may have no other copy. It stays, and is reported until the operator has decided.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::driver::parts::{MirrorDriver, invalid};
-use crate::driver::removals::{Removals, effect_of};
+use crate::driver::removals::Removals;
 use crate::driver::rounds::SETTINGS_INTERVAL;
 use crate::driver::sealing::Followed;
 use crate::driver::source_view::{SourceView, within};
@@ -75,7 +75,7 @@ impl MirrorDriver {
         let mut held = Removals::of_access(told, &records);
         let asked = [StandbyKind::Acls, StandbyKind::Quotas].into_iter();
         self.admit(id, asked.chain(users.is_ok().then_some(StandbyKind::Users)), &mut held).await?;
-        records.retain(|it| effect_of(it).is_some_and(|it| !held.by_kind.contains_key(&it.0)));
+        records.retain(|it| !held.has_access(it));
         for some in records.chunks(CHANGES_AT_ONCE) {
             self.change_access(id, BTreeMap::new(), some.to_vec()).await?;
         }
@@ -84,7 +84,7 @@ impl MirrorDriver {
     }
 
     /// Of the kinds for which the source was `asked`, lets those follow that lose nothing, and ends that for those that it
-    /// has not told. Leaves in `removals` those that are held back.
+    /// has not told. Leaves in `removals` what must stay: all that the source is not known to have revoked.
     async fn admit(
         &self,
         id: &str,
@@ -93,7 +93,15 @@ impl MirrorDriver {
     ) -> Result<(), String> {
         let (image, mut kinds) = (self.metadata.image(), BTreeMap::new());
         for kind in asked {
-            match (image.mirrors.follows(id, kind), removals.by_kind.remove(&kind)) {
+            let mut lacked = removals.by_kind.remove(&kind);
+            let follows = image.mirrors.follows(id, kind);
+            self.note(id, |findings| {
+                if let Some((names, kept)) = lacked.as_mut().zip(findings.kept.remove(&kind)) {
+                    names.retain(|it| kept.contains(it));
+                }
+                findings.kept.extend(lacked.clone().filter(|_| !follows).map(|it| (kind, it)));
+            });
+            match (follows, lacked) {
                 (true, None) => _ = kinds.insert(kind, false),
                 (false, Some(names)) if names.is_empty() => _ = kinds.insert(kind, true),
                 (false, Some(names)) => _ = removals.by_kind.insert(kind, names),
@@ -132,14 +140,15 @@ impl MirrorDriver {
             removals = Removals::of_access(told, &changes(&image.access, &wanted));
             removals.by_kind.retain(|kind, _| !image.mirrors.follows(id, *kind));
         }
-        let follows_groups = image.mirrors.follows(id, StandbyKind::GroupConfigs);
-        let followed = image.mirrors.sources.get(id).filter(|_| follows_groups);
+        let is_standby = image.mirrors.is_standby_of(id);
+        let only_new = !copies_access || image.mirrors.follows(id, StandbyKind::GroupConfigs);
+        let known = image.mirrors.sources.get(id).filter(|_| only_new);
         let mut here = group_settings(&image);
         here.retain(|name, _| {
-            mirror.groups.matches(name) && followed.is_none_or(|it| !it.groups.matches(name))
+            mirror.groups.matches(name) && known.is_none_or(|it| !it.groups.matches(name))
         });
         if !here.is_empty()
-            && (copies_access || follows_groups)
+            && (copies_access || is_standby)
             && let Some(changes) = group_changes(source, &here, |it| here.contains_key(it)).await?
         {
             removals.add_group_configs(changes.iter().map(GroupChange::removal));
@@ -229,11 +238,10 @@ impl MirrorDriver {
             held.add_group_configs(changes.iter().map(GroupChange::removal));
         }
         self.admit(id, [StandbyKind::GroupConfigs].into_iter(), held).await?;
-        if held.by_kind.contains_key(&StandbyKind::GroupConfigs) {
-            return Ok(());
-        }
-        for change in changes.unwrap_or_default() {
-            if self.metadata.image().mirrors.is_standby_of(id) {
+        for mut change in changes.unwrap_or_default() {
+            change.removed.retain(|key| !held.has_group_config(&change.group.name, key));
+            let is_needed = !change.set.is_empty() || !change.removed.is_empty();
+            if is_needed && self.metadata.image().mirrors.is_standby_of(id) {
                 let altered = own.alter_config(&change.group, &change.set, &change.removed).await;
                 refused.extend(altered.err().map(|it| format!("{} ({it})", change.group.name)));
             }
@@ -245,9 +253,9 @@ impl MirrorDriver {
 /// What a forced promotion has to say about access. The source may be gone, so this is from the metadata alone.
 pub(super) fn warnings_at_failover(image: &Image, id: &str) -> Vec<String> {
     let behind = StandbyKind::ALL.into_iter().filter(|it| !image.mirrors.follows(id, *it));
-    let advice = "; make its changes and revocations here";
+    let advice = "; see that nothing is in force here which was revoked there";
     let behind =
-        sentence("these have not followed the source", behind.map(StandbyKind::name), advice);
+        sentence("these may differ from the source's", behind.map(StandbyKind::name), advice);
     behind.into_iter().chain(check_enforced(image, &image.access).err()).collect()
 }
 
@@ -302,10 +310,11 @@ async fn group_changes(
         let theirs =
             within("the settings of its groups", source.cluster.describe_config(&group)).await?;
         let theirs = theirs.into_iter().filter(|it| it.source == OF_GROUP);
-        let set = Settings::from_iter(theirs.filter_map(|it| Some((it.name, it.value?))));
+        let mut set = Settings::from_iter(theirs.filter_map(|it| Some((it.name, it.value?))));
         let ours = here.get(name).cloned().unwrap_or_default();
         if set != ours {
-            let removed = ours.into_keys().filter(|key| !set.contains_key(key)).collect();
+            let removed = ours.keys().filter(|key| !set.contains_key(*key)).cloned().collect();
+            set.retain(|key, value| ours.get(key) != Some(value));
             changes.push(GroupChange { group, set, removed });
         }
     }
