@@ -244,7 +244,7 @@ async fn failback_gives_up_old_records_only_if_they_have_expired_or_that_is_allo
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn standby_keeps_what_it_had_before_its_source_told_that_kind() {
+async fn standby_keeps_what_it_had_before_its_source_reported_that_kind() {
     let (east, west) = pair().await;
     west.create("orders").await;
     set(&east, workers(), OFFSET_RESET, "earliest").await;

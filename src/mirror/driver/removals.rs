@@ -9,7 +9,7 @@ use ottla_protocol::own::alter_mirrors::{AlterMirrorsRequest, REVERSE, REVERSE_S
 
 #[derive(Default)]
 pub(super) struct Removals {
-    /// The names, for each kind that the source has told.
+    /// The names, for each kind that the source has reported.
     pub by_kind: BTreeMap<StandbyKind, BTreeSet<String>>,
     /// The oldest offsets of partitions.
     pub records: Vec<String>,
@@ -41,8 +41,9 @@ fn name_of_config(group: &str, key: &str) -> String {
 }
 
 impl Removals {
-    pub fn of_access(told: BTreeSet<StandbyKind>, records: &[AccessRecord]) -> Self {
-        let mut by_kind = BTreeMap::from_iter(told.into_iter().map(|it| (it, BTreeSet::new())));
+    pub fn of_access(reported_kinds: BTreeSet<StandbyKind>, records: &[AccessRecord]) -> Self {
+        let mut by_kind =
+            BTreeMap::from_iter(reported_kinds.into_iter().map(|it| (it, BTreeSet::new())));
         for (kind, name) in records.iter().filter_map(effect_of) {
             by_kind.entry(kind).or_default().extend(name);
         }

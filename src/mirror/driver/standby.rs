@@ -1,6 +1,6 @@
 //! A standby's ACLs, quotas, users and settings of groups are the source's, until the first promotion. What the source
 //! lacks is removed here: an ACL that was revoked there must not be in force after a failover. What was here before
-//! the source first told its kind may have no other copy. It stays, and is reported until the operator has decided.
+//! the source first reported its kind may have no other copy. It stays, as a problem for the operator to decide.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -64,17 +64,18 @@ impl MirrorDriver {
         }
         // One look for both sides of the comparison: what the operator changes meanwhile must not be changed back.
         let here = Arc::clone(&self.metadata.image().access);
-        let mut told = BTreeSet::new();
-        let mut wanted = rules_of(source, &here, &mut told).await?;
+        let mut reported_kinds = BTreeSet::new();
+        let mut wanted = rules_of(source, &here, &mut reported_kinds).await?;
         // A revoked ACL does not wait for the users.
-        let users = self.take_users(source, &mut wanted, &mut told).await;
+        let users = self.take_users(source, &mut wanted, &mut reported_kinds).await;
         // Another cluster may have come to have the source's address.
         source.list(id).await?;
         let enforced = check_enforced(&self.metadata.image(), &wanted);
         let mut records = changes(&here, &wanted);
-        let mut held = Removals::of_access(told, &records);
-        let asked = [StandbyKind::Acls, StandbyKind::Quotas].into_iter();
-        self.admit(id, asked.chain(users.is_ok().then_some(StandbyKind::Users)), &mut held).await?;
+        let mut held = Removals::of_access(reported_kinds, &records);
+        let requested = [StandbyKind::Acls, StandbyKind::Quotas].into_iter();
+        self.admit(id, requested.chain(users.is_ok().then_some(StandbyKind::Users)), &mut held)
+            .await?;
         records.retain(|it| !held.has_access(it));
         for some in records.chunks(CHANGES_AT_ONCE) {
             self.change_access(id, BTreeMap::new(), some.to_vec()).await?;
@@ -83,16 +84,16 @@ impl MirrorDriver {
         held.refuse("; ").and(enforced).and(users).and(groups)
     }
 
-    /// Of the kinds for which the source was `asked`, lets those follow that lose nothing, and ends that for those that it
-    /// has not told. Leaves in `removals` what must stay: all that the source is not known to have revoked.
+    /// Lets the `requested` kinds follow that lose nothing, and ends that for those that the source has not reported.
+    /// Leaves in `removals` what must stay: all that the source is not known to have revoked.
     async fn admit(
         &self,
         id: &str,
-        asked: impl Iterator<Item = StandbyKind>,
+        requested: impl Iterator<Item = StandbyKind>,
         removals: &mut Removals,
     ) -> Result<(), String> {
         let (image, mut kinds) = (self.metadata.image(), BTreeMap::new());
-        for kind in asked {
+        for kind in requested {
             let mut lacked = removals.by_kind.remove(&kind);
             let follows = image.mirrors.follows(id, kind);
             self.note(id, |findings| {
@@ -133,11 +134,11 @@ impl MirrorDriver {
         let (image, id, mut removals) =
             (self.metadata.image(), &mirror.cluster_id, Removals::default());
         if copies_access {
-            let mut told = BTreeSet::new();
-            let mut wanted = rules_of(source, &image.access, &mut told).await?;
-            self.take_users(source, &mut wanted, &mut told).await?;
+            let mut reported_kinds = BTreeSet::new();
+            let mut wanted = rules_of(source, &image.access, &mut reported_kinds).await?;
+            self.take_users(source, &mut wanted, &mut reported_kinds).await?;
             check_enforced(&image, &wanted)?;
-            removals = Removals::of_access(told, &changes(&image.access, &wanted));
+            removals = Removals::of_access(reported_kinds, &changes(&image.access, &wanted));
             removals.by_kind.retain(|kind, _| !image.mirrors.follows(id, *kind));
         }
         let is_standby = image.mirrors.is_standby_of(id);
@@ -162,7 +163,7 @@ impl MirrorDriver {
         &self,
         source: &SourceView,
         wanted: &mut Access,
-        told: &mut BTreeSet<StandbyKind>,
+        reported_kinds: &mut BTreeSet<StandbyKind>,
     ) -> Result<(), String> {
         if !source.tells_users().await? {
             return Ok(());
@@ -192,7 +193,7 @@ impl MirrorDriver {
         let kept = wanted.credentials.clone().into_iter().filter(|((user, _), _)| stays(user));
         wanted.credentials =
             kept.chain(theirs.into_iter().filter(|((user, _), _)| !stays(user))).collect();
-        told.insert(StandbyKind::Users);
+        reported_kinds.insert(StandbyKind::Users);
         Ok(())
     }
 
@@ -321,11 +322,11 @@ async fn group_changes(
     Ok(Some(changes))
 }
 
-/// This cluster's access, with the source's ACLs and quotas. Notes the kinds that it has `told`.
+/// This cluster's access, with the source's ACLs and quotas. Notes the kinds that it has reported.
 async fn rules_of(
     source: &SourceView,
     here: &Access,
-    told: &mut BTreeSet<StandbyKind>,
+    reported_kinds: &mut BTreeSet<StandbyKind>,
 ) -> Result<Access, String> {
     let (cluster, mut wanted) = (&source.cluster, here.clone());
     let acls = async {
@@ -337,9 +338,9 @@ async fn rules_of(
     // A source without an authorizer says nothing about who may do what here.
     if let Some(acls) = within("its ACLs", acls).await? {
         wanted.acls = acls.into_iter().collect();
-        told.insert(StandbyKind::Acls);
+        reported_kinds.insert(StandbyKind::Acls);
     }
-    told.insert(StandbyKind::Quotas);
+    reported_kinds.insert(StandbyKind::Quotas);
     wanted.quotas.clear();
     for (entity, quotas) in within("its quotas", cluster.describe_quotas(&[], false)).await? {
         for (name, limit) in quotas {
