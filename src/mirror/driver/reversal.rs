@@ -426,14 +426,9 @@ async fn aborted_at(
         for &(producer, first) in
             aborted.iter().filter(|(_, first)| Some(first) < uploaded.get(logs.name))
         {
-            if logs
-                .here
-                .read_batches(logs.name, first, true)
-                .await?
-                .aborted
-                .iter()
-                .all(|it| it.0 != producer)
-            {
+            // The list may also have a later transaction of that producer.
+            let here = logs.here.read_batches(logs.name, first, true).await?.aborted;
+            if !here.contains(&(producer, first)) {
                 return Err(ClientFailure::Batch(format!(
                     "an object of {} has a committed transaction at offset {first}, which the source has aborted. \
                      Copy out the topic's last records and delete it here, or leave it out with --exclude-topic",
