@@ -18,6 +18,7 @@ from sides import ONE, PASSWORD, SCRAM, THREE, Side, expect_equal, expect_words
 from waiting import eventually
 
 PATIENCE_SECONDS = 45
+UNMIRRORED = r'unmirrored_topics\{source="[^"]+"\}'
 
 
 def soon(what: str, attempt):
@@ -151,10 +152,10 @@ class Site(Side):
         expect_words(self.mirror("status"), "Nothing is mirrored")
         self.put(name, [value])
 
-    def metric(self, name: str, user: str) -> list[str]:
+    def metric(self, series: str, user: str) -> list[str]:
         headers = {"Authorization": "Basic " + base64.b64encode(f"{user}:{PASSWORD}".encode()).decode()}
         with urllib.request.urlopen(urllib.request.Request(f"{self.nodes[0].url}/metrics", headers=headers), timeout=30) as response:
-            return re.findall(rf"^ottla_mirror_{name}\S* (\d+)$", response.read().decode(), re.MULTILINE)
+            return re.findall(rf"^ottla_mirror_{series} (\d+)$", response.read().decode(), re.MULTILINE)
 
 
 @contextlib.contextmanager
@@ -479,10 +480,10 @@ def standby_mistakes(folder: Path) -> None:
         west.dismiss("bob")
         east.tool("acls", "--add", "--allow-principal", "User:alice", "--operation", "Describe", "--cluster")
         west.follow(east, "--standby", "--topic", "orders")
-        soon("the metric", lambda: expect_equal("topics that are not mirrored", west.metric("unmirrored_topics", "alice"), ["1"]))
+        soon("the metric", lambda: expect_equal("topics that are not mirrored", west.metric(UNMIRRORED, "alice"), ["1"]))
         expect_words(west.mirror("status"), "not mirrored.*forgotten")
         west.follow(east, "--topic", "forgotten")
-        soon("the metric", lambda: expect_equal("topics that are not mirrored", west.metric("unmirrored_topics", "alice"), ["0"]))
+        soon("the metric", lambda: expect_equal("topics that are not mirrored", west.metric(UNMIRRORED, "alice"), ["0"]))
 
         expect_words(east.reverse(west, "--save-to", saved, code=1), "promote")
         east.expect_own("orders-0", "early-6")
